@@ -96,6 +96,7 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     node->clock_trusted = alive->clock_trusted;
     node->clock_doubted = false;
     node->clock_synced = alive->clock_synced;
+    node->is_outbound_only = alive->is_outbound_only;
     node->clock_error_ms = alive->clock_error_ms;
     node->confined = alive->confined;
     node->storage = alive->storage;

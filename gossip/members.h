@@ -64,6 +64,7 @@ struct members_node {
     uint32_t slots;
     struct resources capacity; // owned
     bool accepts_work;
+    bool is_outbound_only; // the member cannot be dialled, for example because it is behind NAT
     bool clock_trusted;
     bool clock_synced;       // the member's clock is synchronized to a time source
     uint32_t clock_error_ms; // error bound of the member's clock, or 0 if unknown

@@ -437,6 +437,7 @@ void core_step(struct core *core, const struct event *event)
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     api_watch_tick(&core->api);
+    paths_advance(&core->net);
     clock_end(&core->ingest);
 }
 
@@ -453,6 +454,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->self.clock.is_restarting)
         return;
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
+    *ret_now_ms = MIN_OF(*ret_now_ms, paths_deadline_ms(&core->net));
     if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
     if (has_backlog(core) || completions_has_pending(&core->sources))

@@ -70,6 +70,7 @@ void core_free(struct core *core)
     fleet_deinit(&core->fleet);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
+    paths_deinit(&core->net.paths);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);

@@ -9,7 +9,7 @@ import { count, duration, number, size } from "./format.js";
 
 const JOB_COUNT = 20, QUEUE_LIMIT = 20;
 export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
-const LIST_FIELDS = `${HEALTH_FIELDS},self,labels,version,clock_offset_ms`;
+const LIST_FIELDS = `${HEALTH_FIELDS},self,labels,version,clock_offset_ms,path,via`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function problemOf(member) {
@@ -30,6 +30,8 @@ export const byName = (a, b) => NAMES.compare(a.name, b.name);
 export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
 
 const labelsOf = ({ labels }) => Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(", ");
+
+const pathOf = ({ path, via }) => (path === "relayed" ? `via ${via}` : path === "unknown" ? "" : path.replace("_", " "));
 
 function clockOf({ state, clock_offset_ms: offsetMs, clock_trusted }) {
     const offset = offsetMs !== null && `${offsetMs < 0 ? "−" : offsetMs ? "+" : ""}${duration(Math.abs(offsetMs))}`;
@@ -60,6 +62,7 @@ const COLUMNS = [
     ["Jobs", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
     ["Clock offset", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
+    ["Path", pathOf, "tight wide apart"],
     ["Version", ({ version }) => version, "tight wide apart"],
     ["Labels", labelsOf, "wide"],
 ];
@@ -130,6 +133,7 @@ function Node({ name, status }) {
                     <Section title="Machine">
                         <Facts facts={[
                             ["Address", member.address],
+                            ["Path", pathOf(member)],
                             ["Labels", labelsOf(member)],
                             ["Clock offset", clockOf(member)],
                             ["Disk", diskOf(member)],

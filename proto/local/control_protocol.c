@@ -108,6 +108,8 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(15, struct control_member, isolated),
     RESOURCES_ROW(16, struct control_member, capacity),
     CODEC_TEXT(40, struct control_member, clone_address, LIMIT_TEXT_SIZE_MAX),
+    CODEC_NUMBER(50, struct control_member, path, 0, CONTROL_PATH_UNREACHABLE),
+    CODEC_TEXT(51, struct control_member, via, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(80, struct control_member, is_tcp_only),
     CODEC_ANY(81, struct control_member, lacks_zones),
 };

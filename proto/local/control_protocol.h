@@ -166,6 +166,14 @@ struct control_status {
     uint32_t records;
 };
 
+enum control_path {       // how this node reaches another; for this node itself, how others reach it
+    CONTROL_PATH_UNKNOWN, // the node is not online
+    CONTROL_PATH_DIRECT,
+    CONTROL_PATH_OUTBOUND_ONLY,
+    CONTROL_PATH_RELAYED,
+    CONTROL_PATH_UNREACHABLE, // the node answers probes, but no link to it can be opened
+};
+
 struct control_member {
     struct node_id node;
     const char *name;
@@ -183,6 +191,8 @@ struct control_member {
     uint64_t silent_ms;        // time since the node was last heard from
     struct resources capacity; // resources that the node offers; empty if it has announced none
     const char *clone_address; // address of a second machine that has this node's key and runs no jobs, or ""
+    enum control_path path;
+    const char *via; // name of the relay for CONTROL_PATH_RELAYED, otherwise ""
 };
 
 struct control_job {

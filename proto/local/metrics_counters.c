@@ -69,6 +69,7 @@ enum metrics_class metrics_class_of(uint8_t message_type)
 {
     switch (message_type) {
     case MESSAGE_PROBE:
+    case MESSAGE_PATH:
     case MESSAGE_MEMBERS:
     case MESSAGE_MEMBERS_WANT:
     case MESSAGE_CLONE:

@@ -304,28 +304,30 @@ void message_compared_encode(const struct message_compared *in, struct buffer *o
 
 // ---- relayed links ----
 
-static void detour(struct wire *wire, struct message_detour *detour)
+static void relay_fields(struct wire *wire, struct message_relay *relay)
 {
-    WIRE_BYTES(wire, detour->to.b);
-    WIRE_BYTES(wire, detour->from.b);
-    WIRE_NUMBER(wire, detour->channel, 8);
-    wire_bool(wire, &detour->is_caller);
-    wire_rest(wire, &detour->bytes);
-    wire_check(wire, detour->bytes.size <= MESSAGE_DETOUR_SIZE_MAX);
+    WIRE_BYTES(wire, relay->to.b);
+    WIRE_BYTES(wire, relay->from.b);
+    WIRE_NUMBER(wire, relay->channel, 8);
+    wire_bool(wire, &relay->is_caller);
+    WIRE_NUMBER(wire, relay->kind, 1);
+    wire_check(wire, relay->kind <= MESSAGE_RELAY_CLOSE);
+    wire_rest(wire, &relay->bytes);
+    wire_check(wire, relay->bytes.size <= MESSAGE_RELAY_SIZE_MAX);
 }
 
-int message_detour_decode(struct bytes body, struct message_detour *ret)
+int message_relay_decode(struct bytes body, struct message_relay *ret)
 {
     struct wire wire = wire_reading(body);
-    detour(&wire, ret);
+    relay_fields(&wire, ret);
     return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
 }
 
-void message_detour_encode(const struct message_detour *in, struct buffer *out)
+void message_relay_encode(const struct message_relay *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
     // Dropping const is safe, because encoding only reads
-    detour(&wire, (struct message_detour *)(uintptr_t)in);
+    relay_fields(&wire, (struct message_relay *)(uintptr_t)in);
 }
 
 // ---- takeovers ----

@@ -6,7 +6,7 @@
 // the body. Decoders return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
 //
 // The protocol can be extended in two ways:
-//  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, DETOUR, CLONE,
+//  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, RELAY, CLONE,
 //    MEMBERS and DISPATCH end with a payload of another format, which is extended by that format's rules.)
 //  - A new request gets a new type. A node that does not know the type replies with MESSAGE_UNSUPPORTED and
 //    keeps the link open.
@@ -41,7 +41,7 @@ enum message_type {
     MESSAGE_PROVISIONAL,
     MESSAGE_COMPARE,  // digests of the run history of jobs that the receiver also stores
     MESSAGE_COMPARED, // reply to MESSAGE_COMPARE: the jobs whose run history differs between the two nodes
-    MESSAGE_DETOUR,   // data of a link that is relayed through a third node
+    MESSAGE_RELAY,    // data of a link that is relayed through a third node
     // Lets two machines that have the same node key detect each other. Body: u8 (1 for a query, 0 for a
     // reply) | the sender's signed alive record.
     MESSAGE_CLONE,
@@ -61,6 +61,7 @@ enum message_type {
     // Requests MESSAGE_MEMBERS. Body: u8 (1 if sent in response to the peer's own request) | u16 count | u64
     // fingerprint of each member record that the sender already has.
     MESSAGE_MEMBERS_WANT,
+    MESSAGE_PATH, // checks a link, or whether a node can be dialled. Body: u8 (enum message_path_kind)
     // This and the following types are queries (struct message_query). The receiver answers the first six
     // from its database (enum effect_query_kind).
     MESSAGE_QUERY_RUNS,
@@ -171,16 +172,32 @@ struct message_compared {
 int message_compared_decode(struct bytes body, struct message_compared *ret) WARN_UNUSED;
 void message_compared_encode(const struct message_compared *compared, struct buffer *out);
 
-enum { MESSAGE_DETOUR_SIZE_MAX = LIMIT_STREAM_FRAME_SIZE_MAX - 2 * NODE_ID_SIZE - 9 };
-
-struct message_detour {
-    struct node_id to, from;
-    uint64_t channel;   // id of the relayed link, chosen by its initiator
-    bool is_caller;     // `from` is the node that opened the link
-    struct bytes bytes; // view into the body; at most MESSAGE_DETOUR_SIZE_MAX
+enum message_path_kind { // unknown kinds are ignored
+    MESSAGE_PATH_NOTHING,
+    MESSAGE_PATH_PING,
+    MESSAGE_PATH_PONG, // sent on the same link as the ping
+    MESSAGE_PATH_TEST, // asks the receiver to dial the sender and to report one of the next two
+    MESSAGE_PATH_PASSED,
+    MESSAGE_PATH_FAILED,
 };
-int message_detour_decode(struct bytes body, struct message_detour *ret) WARN_UNUSED;
-void message_detour_encode(const struct message_detour *detour, struct buffer *out);
+
+// An encrypted datagram that consists of this byte asks the receiver to dial the sender. No gossip packet is
+// that short or starts with it.
+enum { MESSAGE_DIAL_BACK_DATAGRAM = 0xff };
+
+enum { MESSAGE_RELAY_SIZE_MAX = LIMIT_STREAM_FRAME_SIZE_MAX - 2 * NODE_ID_SIZE - 10 };
+
+enum message_relay_kind { MESSAGE_RELAY_DATA, MESSAGE_RELAY_OPEN, MESSAGE_RELAY_CLOSE };
+
+struct message_relay {
+    struct node_id to, from;
+    uint64_t channel; // id of the relayed link, chosen by its initiator
+    bool is_caller;   // `from` is the node that opened the link
+    enum message_relay_kind kind;
+    struct bytes bytes; // view into the body; at most MESSAGE_RELAY_SIZE_MAX
+};
+int message_relay_decode(struct bytes body, struct message_relay *ret) WARN_UNUSED;
+void message_relay_encode(const struct message_relay *relay, struct buffer *out);
 
 struct message_offer {      // body of MESSAGE_OFFER and MESSAGE_MISSING
     uint64_t number;        // offer number, chosen by the offering node

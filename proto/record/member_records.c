@@ -106,6 +106,7 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_NUMBER(19, struct member_alive, storage, 0, MEMBER_STORAGE_FAILED),
     CODEC_ANY(20, struct member_alive, clock_synced),
     RESOURCES_ROW(21, struct member_alive, capacity),
+    CODEC_ANY(25, struct member_alive, is_outbound_only),
 };
 static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),
                                           .descriptor = &katydid__member__alive__descriptor,

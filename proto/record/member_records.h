@@ -43,6 +43,7 @@ struct member_alive {
     uint32_t slots;             // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
     bool accepts_work;
+    bool is_outbound_only; // other nodes cannot dial this node
     bool clock_trusted;
     bool clock_synced;       // the clock is synchronized to a time source
     uint32_t clock_error_ms; // estimated maximum clock error, or 0 if unknown

@@ -74,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct message_compare compare;
     struct message_compared compared;
     struct message_offer offer;
-    struct message_detour detour;
+    struct message_relay relay;
     const struct hash *ids;
     size_t count;
     struct buffer again = {0};
@@ -93,8 +93,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(!is_compare || compare.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_compared || compared.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_offer || (offer.count <= MESSAGE_LIST_MAX && offer.count * HASH_SIZE + 10 <= size));
-    if (message_detour_decode(input, &detour) == 0) {
-        message_detour_encode(&detour, &again);
+    if (message_relay_decode(input, &relay) == 0) {
+        message_relay_encode(&relay, &again);
         assert(bytes_equal(buffer_view(&again), input));
         buffer_clear(&again);
     }

@@ -94,6 +94,7 @@ void doctor_fetch_members(struct doctor_context *doctor)
         struct control_member member = reply.is.member;
         member.name = doctor_copy(doctor, member.name);
         member.address = doctor_copy(doctor, member.address);
+        member.via = doctor_copy(doctor, member.via);
         member.version = doctor_copy(doctor, member.version);
         if (member.state != CONTROL_LEFT)
             *APPEND(doctor->members, doctor->member_count, doctor->member_capacity) = member;

@@ -67,6 +67,28 @@ static void add_dead(struct doctor_context *doctor, const struct probe *probe)
 
 static const struct report_finding PORT = {.kind = "port", .needs_action = true};
 
+// Returns true if the agent reaches a live node without dialling it, so that its closed port is no problem.
+static bool is_indirect(const struct control_member *member)
+{
+    return member->path == CONTROL_PATH_OUTBOUND_ONLY || member->path == CONTROL_PATH_RELAYED;
+}
+
+static void add_paths(struct doctor_context *doctor)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
+        if (!is_indirect(member) || count++ >= DOCTOR_NAMED_MAX)
+            continue;
+        if (member->path == CONTROL_PATH_RELAYED)
+            report_ok(&doctor->report, "%s via %s", member->name, member->via);
+        else
+            report_ok(&doctor->report, "%s outbound only", member->name);
+    }
+    if (count > DOCTOR_NAMED_MAX)
+        report_ok(&doctor->report, "%zu more nodes outbound only or relayed", count - DOCTOR_NAMED_MAX);
+}
+
 // Returns true if a live node is known to be reachable over only one of UDP and TCP.
 static bool is_half_open(const struct probe *probe)
 {
@@ -94,7 +116,9 @@ static void add_half_open(struct doctor_context *doctor, const struct probe *pro
 
 static void add_port_findings(struct doctor_context *doctor, const struct probe *probes, size_t count)
 {
-    size_t dead = 0, blocked = 0, open = 0;
+    size_t dead = 0, blocked = 0, open = 0, indirect = 0;
+    for (size_t i = 0; i < doctor->member_count; i++)
+        indirect += !doctor->members[i].self && is_indirect(&doctor->members[i]);
     for (const struct probe *probe = probes; probe < probes + count; probe++) {
         if (probe->member->state == CONTROL_DEAD && dead++ < DOCTOR_NAMED_MAX)
             add_dead(doctor, probe);
@@ -107,9 +131,10 @@ static void add_port_findings(struct doctor_context *doctor, const struct probe 
     add_remainder(doctor, PORT, blocked, "nodes are reachable over only one of UDP and TCP");
     if (open)
         report_ok(&doctor->report, "UDP and TCP from here to %s", print_count(open, "node").text);
-    if (dead + blocked + open + 1 < doctor->member_count)
+    add_paths(doctor);
+    if (dead + blocked + open + indirect + 1 < doctor->member_count)
         report_skipped(&doctor->report, "ports of %s",
-                       print_count(doctor->member_count - 1 - dead - blocked - open, "node").text);
+                       print_count(doctor->member_count - 1 - dead - blocked - open - indirect, "node").text);
 }
 
 // Adds a TCP reachability test for each other node in the given state, up to TCP_CLIENT_TRY_COUNT_MAX tests.
@@ -119,7 +144,7 @@ static size_t add_probes(const struct doctor_context *doctor, enum control_state
 {
     for (size_t i = 0; i < doctor->member_count && count < TCP_CLIENT_TRY_COUNT_MAX; i++) {
         const struct control_member *member = &doctor->members[i];
-        if (member->self || member->state != state)
+        if (member->self || member->state != state || is_indirect(member))
             continue;
         probes[count] = (struct probe){.member = member};
         if (!address_parse(member->address, 0, &probes[count].tcp.to))

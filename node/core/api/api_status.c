@@ -99,6 +99,7 @@ void api_member_reply(struct api *api, uint64_t client, const struct directory_n
     struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
     const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);
     fleet_show_member(api->fleet, node, &reply.is.member, address);
+    paths_show(api->net, &reply.is.member);
     if (member && member->clone.ip_size && members_is_live(member))
         address_print(&member->clone, copy);
     reply.is.member.clone_address = copy;

@@ -194,7 +194,8 @@ static void close_query_link(struct groups *groups, struct permit_table_row *row
 {
     struct link *link = links_find_node(groups->net, &row->node);
     row->opened_link = false;
-    if (link && !link->is_inbound && !row->count && groups->net->links.count > GROUPS_LINK_COUNT)
+    if (link && !link->is_inbound && !link->is_kept && !row->count &&
+        groups->net->links.count > GROUPS_LINK_COUNT)
         links_close(groups->net, link);
 }
 
@@ -256,9 +257,6 @@ static void send_to_member(struct groups *groups, const struct permit_table *tab
         on_owner_list(groups, &row->node, &list);
     } else {
         row->opened_link |= row->query && !links_find_node(groups->net, &row->node);
-        // The node has not answered several queries, so try to reach it through a third node
-        if (row->query && row->tries >= LINKS_DETOUR_TRIES)
-            links_try_detour(groups->net, &row->node);
         send_list(groups, &row->node, MESSAGE_PERMITTED, &list);
     }
 }
@@ -308,10 +306,6 @@ static void send_to_owners(struct groups *groups, uint64_t now_ms)
         if (!node_id_equal(&owner, &group->owner))
             group->silent_ms = 0;
         group->owner = owner;
-        if (permits_is_unanswered(group, now_ms) &&
-            // The group's owner does not answer, so try to reach it through a third node
-            !is_self(groups, &owner))
-            links_try_detour(groups->net, &owner);
         send_to_owner(groups, &owner, group->name, 0);
     }
 }

@@ -117,7 +117,8 @@ const char *permits_group_name(const struct permit *permit)
     return strchr(permit->group->name, '/') + 1;
 }
 
-bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms)
+// Returns true if the group's owner has not replied for PERMITS_SILENT_MS.
+static bool is_unanswered(const struct permits_group *group, uint64_t now_ms)
 {
     return group->silent_ms && now_ms - group->silent_ms >= PERMITS_SILENT_MS;
 }
@@ -165,7 +166,7 @@ struct permit_list permits_list(struct permits *permits, const char *name, uint6
     permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
     if (!group->waiting_count || !group->silent_ms)
         group->silent_ms = group->waiting_count ? self->now_ms : 0;
-    if (permits_is_unanswered(group, self->now_ms))
+    if (is_unanswered(group, self->now_ms))
         group->awaited = group->owner;
     if (!list.count) {
         SORTED_REMOVE(permits->groups, permits->count, at);

@@ -71,8 +71,6 @@ void permits_add(struct permits *permits, const struct job *job, struct queue_en
 // Returns the queue entry's permit, or NULL if the entry needs none
 const struct permit *permits_of(const struct queue_entry *entry);
 const char *permits_group_name(const struct permit *permit); // without the namespace
-// True if the group's owner has not replied for PERMITS_SILENT_MS
-bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms);
 void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
 
 // Builds the list of permits that this node holds or wants in a concurrency group, to be sent to the group's

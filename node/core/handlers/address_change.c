@@ -85,6 +85,7 @@ void discovery_moved(struct core *core, const struct address *addresses, size_t 
         return;
     if (has_lost_address)
         links_drop_all(core);
+    reachability_moved(&core->net);
     gossip_moved(core->fleet.gossip);
     discovery_reset(&core->net);
 }

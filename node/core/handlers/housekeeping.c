@@ -16,7 +16,7 @@
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/suspension_skips.h"
-#include "node/core/transport/links.h"
+#include "node/core/transport/link_monitor.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -89,7 +89,8 @@ static void start_round(struct core *core)
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     // Recheck all postponed takeover requests from peers, as some may have expired
     takeover_answer_waiting(&core->takeovers, true);
-    links_tick(&core->net);
+    link_monitor_tick(&core->net);
+    paths_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);
     custom_events_tick(&core->sources);

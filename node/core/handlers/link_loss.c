@@ -11,7 +11,8 @@ void links_closed(struct core *core, uint64_t id)
         return;
     struct node_id node = link->node;
     links_forget(&core->net, link);
-    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // no other link to that node remains
+    // After a failed attempt the queries are still queued, and another path may deliver them.
+    if (link->is_open && !node_id_is_zero(&node) && !links_is_open(&core->net, &node))
         peer_reply_disconnected(&core->api, &node);
 }
 
@@ -21,6 +22,7 @@ void links_drop(struct core *core, const struct node_id *node)
         if (node_id_equal(&core->net.links.items[i]->node, node) ||
             node_id_equal(&core->net.links.items[i]->via, node))
             links_close(&core->net, core->net.links.items[i]);
+    paths_reset(&core->net, node);
     peer_reply_disconnected(&core->api, node);
 }
 
@@ -34,4 +36,6 @@ void links_drop_all(struct core *core)
         else
             links_drop(core, &node);
     }
+    for (size_t i = 0; i < core->net.paths.count; i++)
+        paths_reset(&core->net, &core->net.paths.items[i]->node);
 }

@@ -12,6 +12,7 @@
 #include "node/core/core_state.h"
 #include "node/core/handlers/address_change.h"
 #include "node/core/handlers/expulsion.h"
+#include "node/core/handlers/link_loss.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/join/join_server.h"
 #include "node/core/ownership/remote_executor.h"
@@ -21,7 +22,9 @@
 #include "node/core/replication/replication.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/datagram_peers.h"
+#include "node/core/transport/link_monitor.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/relayed_links.h"
 #include "node/core/transport/table_sync.h"
 #include "proto/peer/link_hello.h"
 
@@ -68,54 +71,57 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
         struct peer_state *peer = CONTAINER_OF(received.peer, struct peer_state, datagram);
         if (received.kind == DATAGRAM_ANSWER)
             gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
+        else if (out.size == 1 && out.data[0] == MESSAGE_DIAL_BACK_DATAGRAM)
+            paths_on_dial_back(&core->net, &peer->datagram.id);
         else
             gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
+        paths_get(&core->net, &peer->datagram.id)->heard_ms = core->self.now_ms;
         peers_flush_waiting(&core->net, peer, from);
         note_contact(core, &peer->datagram.id);
     }
 }
 
-// --- links relayed through a third node (transport/links.h) ---
-
-static struct link *find_detour(const struct core *core, const struct node_id *via,
-                                const struct message_detour *detour)
-{
-    for (size_t i = 0; i < core->net.links.count; i++) {
-        struct link *link = core->net.links.items[i];
-        if (links_is_detour(link) && link->channel == detour->channel &&
-            link->is_inbound == detour->is_caller && node_id_equal(&link->far, &detour->from) &&
-            node_id_equal(&link->via, via))
-            return link;
-    }
-    return NULL;
-}
-
-static void detour_arrived(struct core *core, const struct node_id *via, const struct message_detour *detour)
-{
-    struct link *link = find_detour(core, via, detour);
-    if (!link && detour->is_caller && links_count_detours(&core->net) < LINKS_DETOUR_COUNT_MAX)
-        link = links_detour(
-            &core->net,
-            &(struct link){.far = detour->from, .via = *via, .channel = detour->channel, .is_inbound = true});
-    if (link)
-        peer_input_bytes(core, link->id, detour->bytes);
-}
+// --- paths (transport/paths.h) ---
 
 // Handles data of a link that is relayed through a third node. If this node is the destination, the data goes
 // to the local end of the link; otherwise it is forwarded to the destination, which must be a live member.
 // Returns false if the message is malformed, or is for this node and names the relay or this node as its
 // source.
-static bool handle_detour(struct core *core, const struct node_id *from, struct bytes body)
+static bool handle_relay(struct core *core, const struct node_id *from, struct bytes body)
 {
-    struct message_detour detour;
-    if (message_detour_decode(body, &detour))
+    struct message_relay message;
+    if (message_relay_decode(body, &message))
         return false;
-    if (node_id_equal(&detour.to, &core->self.id)) {
-        if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
-            return false; // the source of a relayed link cannot be its relay or its destination
-        detour_arrived(core, from, &detour);
-    } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
-        (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);
+    if (!node_id_equal(&message.to, &core->self.id)) {
+        relay_forward(&core->net, from, &message, body);
+        return true;
+    }
+    if (node_id_equal(&message.from, from) || node_id_equal(&message.from, &core->self.id))
+        return false; // the source of a relayed link cannot be its relay or its destination
+    const struct link *link = relay_accept(&core->net, from, &message);
+    if (link && message.kind == MESSAGE_RELAY_CLOSE)
+        links_closed(core, link->id);
+    else if (link)
+        peer_input_bytes(core, link->id, message.bytes);
+    return true;
+}
+
+static bool handle_path(struct core *core, struct link *link, struct bytes body)
+{
+    if (!body.size || node_id_equal(&link->node, &core->self.id))
+        return body.size > 0;
+    const uint8_t kind = body.data[0];
+    if (kind == MESSAGE_PATH_PING) {
+        link_monitor_on_ping(&core->net, link);
+    } else if (kind == MESSAGE_PATH_PONG) {
+        const bool was_full = links_is_full(&core->net, link);
+        link_monitor_on_pong(&core->net, link);
+        if (was_full && links_is_relayed(link))
+            replication_drained(&core->ledger);
+    } else if (kind == MESSAGE_PATH_TEST) {
+        reachability_on_request(&core->net, &link->node);
+    } else if (kind == MESSAGE_PATH_PASSED || kind == MESSAGE_PATH_FAILED) {
+        reachability_on_result(&core->net, &link->node, kind == MESSAGE_PATH_PASSED);
     }
     return true;
 }
@@ -186,8 +192,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return anti_entropy_on_compare(&core->ledger, from, body);
     case MESSAGE_COMPARED:
         return anti_entropy_on_compared(&core->ledger, from, body);
-    case MESSAGE_DETOUR:
-        return handle_detour(core, from, body);
+    case MESSAGE_RELAY:
+        return handle_relay(core, from, body);
     case MESSAGE_MEMBERS:
         return sync_members(&core->net, from, body);
     case MESSAGE_MEMBERS_WANT:
@@ -265,13 +271,7 @@ void peer_input_opened(struct core *core, uint64_t id, const struct address *pee
 static void finish_open(struct core *core, struct link *link)
 {
     link->is_open = true;
-    struct reader reader = reader_of(buffer_view(&link->waiting));
-    while (reader.rest.size) {
-        uint8_t type = reader_u8(&reader);
-        if (stream_send(&link->stream, type, reader_bytes(&reader, reader_u32(&reader))))
-            break;
-    }
-    buffer_clear(&link->waiting);
+    paths_on_open(&core->net, link);
     links_write(&core->net, link);
     if (!node_id_equal(&link->node, &core->self.id))
         replication_connected(&core->ledger, &link->node);
@@ -314,11 +314,15 @@ static const struct directory_node *find_with_key(const struct core *core, const
     return has_key ? node : NULL;
 }
 
-// Completes an outgoing handshake. Returns false if the responder is not the expected node.
+// Completes an outgoing handshake. Returns false if the responder is not the expected node, or if the link
+// was only a test.
 static bool confirm_outgoing(struct core *core, struct link *link, const struct public_key *remote)
 {
     const struct directory_node *node = find_with_key(core, &link->node, remote);
     if (!node || node->is_revoked)
+        return false;
+    link->has_passed = true;
+    if (link->is_test)
         return false;
     CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
     bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
@@ -333,7 +337,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 {
     struct link_hello caller;
     if (link_hello_decode(event->payload, &caller) ||
-        (links_is_detour(link) && !node_id_equal(&caller.id, &link->far)))
+        (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
     const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
     if (!node) {
@@ -358,11 +362,14 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
+    if (type == MESSAGE_PATH)
+        return handle_path(core, link, body);
+    link->message_ms = core->self.now_ms;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
-    if (type == MESSAGE_DETOUR && links_is_detour(link))
+    if (type == MESSAGE_RELAY && links_is_relayed(link))
         // Refuse a relayed link nested inside another: handling it could re-enter the code for a link that is
         // still being processed
         return false;
@@ -375,7 +382,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     case STREAM_EVENT_CALLED:
         return event->purpose == STREAM_PEER
                    ? stream_accept(&link->stream) == 0
-                   : !links_is_detour(link) && join_server_accept(&core->ingest, link, event->tag);
+                   : !links_is_relayed(link) && join_server_accept(&core->ingest, link, event->tag);
     case STREAM_EVENT_ANSWERED:
         return confirm_outgoing(core, link, &event->remote);
     case STREAM_EVENT_OPEN:
@@ -403,8 +410,7 @@ void peer_input_bytes(struct core *core, uint64_t id, struct bytes data)
     if (!link)
         return;
     assert(!link->is_reading);
-    link->received_ms = core->self.now_ms;
-    link->unanswered_ms = 0;
+    link_monitor_on_received(&core->net, link);
     stream_receive(&link->stream, data);
     while (stream_next(&link->stream, &event)) {
         link->is_reading = true;

@@ -4,7 +4,8 @@
 // core modules, and none may depend on it.
 //
 // Datagrams are decrypted (transport/datagram_peers.h). Session requests are answered, packets go to gossip,
-// and beacons go to address_change.h. Nothing else arrives by datagram.
+// and beacons go to address_change.h. The only other datagram is the request to dial back
+// (transport/paths.h).
 //
 // A link carries a handshake, then messages. The connecting node proves its identity and includes its
 // membership records in case the receiver does not know it yet. A client with an invite token is passed to

@@ -27,6 +27,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .capacity = fleet->self->capacity,
                                  .accepts_work = fleet_takes_work(fleet),
                                  .clock_trusted = clock_is_trusted(fleet->self),
+                                 .is_outbound_only = fleet->is_outbound_only,
                                  .clock_synced = fleet->self->clock.is_synchronised,
                                  .clock_error_ms = clock_error_ms(fleet->self),
                                  .authority_number = head.number,

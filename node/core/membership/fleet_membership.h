@@ -42,9 +42,10 @@ struct fleet {
     uint64_t returned_ms; // monotonic time at which this node started or woke from a suspension
     // Monotonic time at which a node that just came back online may own jobs again, or UINT64_MAX
     uint64_t recheck_ms;
-    uint8_t free_slots; // free run slots on this node
-    bool is_dirty;      // the owners of all jobs must be recomputed
-    bool has_changed;   // a member changed, so ownership may need recomputing
+    uint8_t free_slots;    // free run slots on this node
+    bool is_outbound_only; // peers cannot dial this node (transport/reachability.h)
+    bool is_dirty;         // the owners of all jobs must be recomputed
+    bool has_changed;      // a member changed, so ownership may need recomputing
 };
 
 enum fleet_state {
@@ -91,6 +92,8 @@ bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
 bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
 // Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
+// Returns true if the node announces that it cannot be dialled (transport/reachability.h).
+bool fleet_is_outbound_only(const struct fleet *fleet, const struct node_id *id);
 // Returns the error of the node's clock, as the node itself reports it
 uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id);
 // Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).

@@ -40,6 +40,14 @@ bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct a
     return member && members_address(member, ret_address);
 }
 
+bool fleet_is_outbound_only(const struct fleet *fleet, const struct node_id *id)
+{
+    if (node_id_equal(id, &fleet->self->id))
+        return fleet->is_outbound_only;
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return member && member->is_outbound_only;
+}
+
 bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id)
 {
     if (node_id_equal(id, &fleet->self->id))
@@ -284,6 +292,7 @@ void fleet_show_member(const struct fleet *fleet, const struct directory_node *n
                                           .state = state_of(fleet, &node->id),
                                           .address = address,
                                           .labels = node->labels,
+                                          .via = "",
                                           .version = ""};
     const struct members_node *member = gossip_find(fleet->gossip, &node->id);
     const struct resources *capacity = fleet_capacity(fleet, &node->id);

@@ -421,9 +421,6 @@ static void resend(struct takeovers *takeovers, struct job *job, struct job_take
         peer->tries++;
     peer->sent = false;
     mark_unsent(takeovers, job);
-    // The peer has not answered several requests, so try to reach it through a third node
-    if (peer->tries >= LINKS_DETOUR_TRIES)
-        links_try_detour(takeovers->net, &peer->id);
 }
 
 void takeover_repeat(struct takeovers *takeovers, struct job *job)

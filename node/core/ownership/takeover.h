@@ -28,8 +28,8 @@
 //
 // If two nodes cannot reach each other but both reach a third, neither is declared dead, so a takeover
 // between them would block. Letting the second-ranked node proceed would need agreement on who is
-// unreachable, and a timeout would break rule 6. Instead, after a few unanswered requests the candidate opens
-// a link relayed through another member (transport/links.h).
+// unreachable, and a timeout would break rule 6. Instead, the transport relays the request through
+// the third node (transport/paths.h).
 //
 // A candidate may be malicious, so its requests are bounded:
 // - Only a job and incarnation in the table can be taken over, and per-node jobs never. A request that

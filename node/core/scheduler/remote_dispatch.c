@@ -245,8 +245,6 @@ static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item
     const struct attempt *attempt = find_open(schedule, job, item);
     if (!attempt)
         return false;
-    if (item->tries >= REMOTE_DISPATCH_TRIES && !links_is_open(schedule->net, &item->claim.executor))
-        links_try_detour(schedule->net, &item->claim.executor);
     remote_dispatch_send_message(schedule, job, item,
                                  attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
     uint64_t resend_ms = (uint64_t)REMOTE_DISPATCH_RESEND_MS << MIN_OF(item->tries, 16U);
@@ -267,9 +265,6 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
     if (schedule->self->now_ms < item->next_ms)
         return true;
     item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_RESEND_MS;
-    // The replica has not confirmed the claim, so try to reach it through a relay
-    if (!node_id_equal(&awaited, &schedule->self->id))
-        links_try_detour(schedule->net, &awaited);
     return find_open(schedule, jobs_find(schedule->jobs, item->claim.occurrence.job), item) != NULL;
 }
 

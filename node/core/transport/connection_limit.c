@@ -14,7 +14,7 @@ enum { SOURCE_SIZE_MAX = 8 }; // bytes in the network prefix of an IPv6 address
 
 static bool is_unauthenticated(const struct link *link)
 {
-    return link->is_inbound && !link->is_open && !links_is_detour(link);
+    return link->is_inbound && !link->is_open && !links_is_relayed(link);
 }
 
 static bool is_same_source(const struct address *one, const struct address *other)
@@ -74,8 +74,8 @@ void connection_limit_authenticated(struct net *net, const struct link *link)
         struct link *other = net->links.items[i];
         if (!other->is_inbound || !other->is_open)
             continue;
-        count++;
-        if (other != link && (!oldest || other->used_ms < oldest->used_ms))
+        count += !links_is_relayed(other);
+        if (other != link && !links_is_relayed(other) && (!oldest || other->used_ms < oldest->used_ms))
             oldest = other;
         if (!node_id_equal(&other->node, &link->node))
             continue;

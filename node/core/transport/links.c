@@ -7,7 +7,9 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/link_monitor.h"
 #include "node/core/transport/net.h"
+#include "node/core/transport/relayed_links.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +17,6 @@
 static void link_free(struct link *link)
 {
     stream_deinit(&link->stream);
-    buffer_deinit(&link->waiting);
     buffer_deinit(&link->requests);
     free(link);
 }
@@ -46,21 +47,37 @@ struct link *links_find(const struct net *net, uint64_t id)
     return NULL;
 }
 
-bool links_is_detour(const struct link *link)
+bool links_is_relayed(const struct link *link)
 {
     return !node_id_is_zero(&link->via);
 }
 
-// Returns the best link to a node: open links first, then the one that most recently received data.
+bool links_is_dialing(const struct link *link)
+{
+    return !link->is_open && !link->is_inbound && !links_is_relayed(link);
+}
+
+// Of a node's links, the one with the highest preference is used.
+static int preference(const struct link *link)
+{
+    enum { RELAY_OPENING, DIALING, STALLED, RELAYED, DIRECT, RELAYED_UNCONFIRMED };
+    if (!link->is_open)
+        return links_is_relayed(link) ? RELAY_OPENING : DIALING;
+    if (link->is_stalled)
+        return STALLED;
+    return !links_is_relayed(link) ? DIRECT : link->unread_size ? RELAYED_UNCONFIRMED : RELAYED;
+}
+
 static struct link *find_best(const struct net *net, const struct node_id *node, bool is_direct)
 {
     struct link *best = NULL;
     for (size_t i = 0; i < net->links.count; i++) {
         struct link *link = net->links.items[i];
-        if (!node_id_equal(&link->node, node) || (is_direct && links_is_detour(link)))
+        if (!node_id_equal(&link->node, node) || link->is_test || (is_direct && links_is_relayed(link)))
             continue;
         bool is_better =
-            !best || (link->is_open != best->is_open ? link->is_open : link->received_ms > best->received_ms);
+            !best || (preference(link) != preference(best) ? preference(link) > preference(best)
+                                                           : link->received_ms > best->received_ms);
         if (is_better)
             best = link;
     }
@@ -70,6 +87,18 @@ static struct link *find_best(const struct net *net, const struct node_id *node,
 struct link *links_find_node(const struct net *net, const struct node_id *node)
 {
     return find_best(net, node, false);
+}
+
+struct link *links_find_open(const struct net *net, const struct node_id *node, bool is_direct)
+{
+    struct link *link = find_best(net, node, is_direct);
+    return link && link->is_open ? link : NULL;
+}
+
+struct link *links_find_working(const struct net *net, const struct node_id *node, bool is_direct)
+{
+    struct link *link = links_find_open(net, node, is_direct);
+    return link && !link->is_stalled ? link : NULL;
 }
 
 void links_forget(struct net *net, struct link *link)
@@ -82,11 +111,17 @@ void links_forget(struct net *net, struct link *link)
         join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
     links->closed = link;
+    if (link->is_test)
+        reachability_on_test_closed(net, link);
+    else
+        paths_on_closed(net, link);
 }
 
 void links_close(struct net *net, struct link *link)
 {
-    if (!links_is_detour(link))
+    if (links_is_relayed(link))
+        relay_send_close(net, link);
+    else
         outbox_stream(&net->self->outbox, EFFECT_STREAM_CLOSE, link->id, NULL, (struct bytes){0});
     links_forget(net, link);
 }
@@ -100,23 +135,10 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     random_fill(&net->self->random, options.ephemeral.b, sizeof options.ephemeral.b);
     link->id = id;
     link->is_inbound = !initiator;
-    link->opened_ms = link->used_ms = net->self->now_ms;
+    link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
     *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
     return link;
-}
-
-// Sends the output of a relayed link to the relay node, split into messages of the maximum size.
-static void write_detour(struct net *net, struct link *link, struct bytes output)
-{
-    struct message_detour detour = {
-        .to = link->far, .from = net->self->id, .channel = link->channel, .is_caller = !link->is_inbound};
-    for (size_t at = 0; at < output.size; at += MESSAGE_DETOUR_SIZE_MAX) {
-        CLEANUP(buffer_deinit) struct buffer body = {0};
-        detour.bytes = bytes_of(output.data + at, MIN_OF(output.size - at, (size_t)MESSAGE_DETOUR_SIZE_MAX));
-        message_detour_encode(&detour, &body);
-        (void)links_send_direct(net, &link->via, MESSAGE_DETOUR, buffer_view(&body));
-    }
 }
 
 void links_write(struct net *net, struct link *link)
@@ -125,33 +147,36 @@ void links_write(struct net *net, struct link *link)
     if (!output->size || !link->is_connected)
         return;
     link->used_ms = net->self->now_ms;
-    if (!link->unanswered_ms)
-        link->unanswered_ms = net->self->now_ms;
-    link->unread_size += output->size;
-    if (links_is_detour(link))
-        write_detour(net, link, buffer_view(output));
-    else
+    if (links_is_relayed(link)) {
+        relay_write(net, link, buffer_view(output));
+    } else {
+        link->unread_size += output->size;
         outbox_stream(&net->self->outbox, EFFECT_STREAM_SEND, link->id, NULL, buffer_view(output));
+    }
     buffer_clear(output);
+}
+
+static size_t backlog_size(const struct net *net, const struct link *link)
+{
+    const struct link *carrier = links_is_relayed(link) ? find_best(net, &link->via, true) : NULL;
+    return MAX_OF(link->unread_size, carrier ? carrier->unread_size : 0);
 }
 
 bool links_is_full(const struct net *net, const struct link *link)
 {
-    const struct link *carrier = links_is_detour(link) ? find_best(net, &link->via, true) : link;
-    return carrier && carrier->unread_size >= LIMIT_STREAM_BURST_SIZE;
+    return backlog_size(net, link) >= LIMIT_STREAM_BURST_SIZE;
 }
 
 size_t links_unread_size(const struct net *net, const struct node_id *node)
 {
     const struct link *link = links_find_node(net, node);
-    const struct link *carrier = link && links_is_detour(link) ? find_best(net, &link->via, true) : link;
-    return carrier ? carrier->unread_size : 0;
+    return link ? backlog_size(net, link) : 0;
 }
 
 bool links_is_congested(const struct net *net, const struct node_id *node)
 {
-    const struct link *link = links_find_node(net, node);
-    return link && link->waiting.size + links_unread_size(net, node) >= LINKS_FLOOD_BYTES;
+    const struct path *path = paths_find(net, node);
+    return (path ? path->queued_size : 0) + links_unread_size(net, node) >= LINKS_FLOOD_BYTES;
 }
 
 void links_drained(struct net *net, uint64_t id)
@@ -175,15 +200,20 @@ static struct link *open_at(struct net *net, const struct node_id *node, const s
     return link;
 }
 
-static struct link *open_link(struct net *net, const struct node_id *node)
+bool links_address(const struct net *net, const struct node_id *node, struct address *ret_address)
+{
+    if (node_id_equal(node, &net->self->id)) {
+        *ret_address = net->fleet->clone.address;
+        return true;
+    }
+    return !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node) &&
+           fleet_address(net->fleet, node, ret_address);
+}
+
+struct link *links_dial(struct net *net, const struct node_id *node)
 {
     struct address address;
-    if (node_id_equal(node, &net->self->id))
-        return open_at(net, node, &net->fleet->clone.address);
-    if (fleet_is_out(net->fleet) || !fleet_address(net->fleet, node, &address) ||
-        !directory_find(&net->self->directory, node))
-        return NULL;
-    return open_at(net, node, &address);
+    return links_address(net, node, &address) ? open_at(net, node, &address) : NULL;
 }
 
 void links_connect(struct net *net, const struct node_id *node, const struct address *address)
@@ -199,54 +229,39 @@ void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
     buffer_add(queue, body.data, body.size);
 }
 
-// Sends a message on `link`, or on a new link if `link` is NULL.
-static bool send(struct net *net, struct link *link, const struct node_id *node, enum message_type type,
-                 struct bytes body)
+void links_send_on(struct net *net, struct link *link, enum message_type type, struct bytes body)
 {
-    if (!link)
-        link = open_link(net, node);
-    if (!link || body.size > LIMIT_STREAM_FRAME_SIZE_MAX)
+    int outcome = stream_send(&link->stream, (uint8_t)type, body);
+    assert(outcome != STREAM_TOO_LARGE); // a broken stream is closed by the code that is reading it
+    links_write(net, link);
+    link_monitor_on_sent(net, link, type, body.size);
+}
+
+static bool send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body,
+                 bool is_direct)
+{
+    if (body.size > LIMIT_STREAM_FRAME_SIZE_MAX)
+        return false;
+    struct link *link = links_find_working(net, node, is_direct);
+    if (link)
+        links_send_on(net, link, type, body);
+    else if (!paths_enqueue(net, node, type, body, is_direct))
         return false;
     net->self->metrics.sent_bytes[metrics_class_of((uint8_t)type)] += body.size;
-    if (link->is_open) {
-        int outcome = stream_send(&link->stream, (uint8_t)type, body);
-        assert(outcome == 0 || outcome == STREAM_EXHAUSTED);
-        links_write(net, link);
-        return true;
-    }
-    links_enqueue(&link->waiting, (uint8_t)type, body);
-    if (link->waiting.size <= LINKS_WAITING_BYTES_MAX)
-        return true;
-    links_close(net, link);
-    return false;
+    return true;
 }
 
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
-    return send(net, links_find_node(net, node), node, type, body);
+    return send(net, node, type, body, false);
 }
 
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
-    return send(net, find_best(net, node, true), node, type, body);
+    return send(net, node, type, body, true);
 }
 
 bool links_is_open(const struct net *net, const struct node_id *node)
 {
-    const struct link *link = links_find_node(net, node);
-    return link && link->is_open;
-}
-
-void links_tick(struct net *net)
-{
-    for (size_t i = net->links.count; i-- > 0;) {
-        struct link *link = net->links.items[i];
-        bool is_half_open = !link->is_open && net->self->now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
-        // A relayed link has no TCP connection of its own that would report a dead peer, so it needs a
-        // timeout.
-        bool is_cut_off = links_is_detour(link) && link->unanswered_ms &&
-                          net->self->now_ms - link->unanswered_ms > LINKS_DETOUR_SILENT_MS;
-        if (is_half_open || is_cut_off || net->self->now_ms - link->used_ms > LINKS_IDLE_MS)
-            links_close(net, link);
-    }
+    return links_find_open(net, node, false) != NULL;
 }

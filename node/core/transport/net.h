@@ -9,6 +9,8 @@
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/paths.h"
+#include "node/core/transport/reachability.h"
 #include "node/core/transport/table_sync.h"
 
 struct net {
@@ -16,6 +18,8 @@ struct net {
     struct fleet *fleet;
     struct peers peers;
     struct links links;
+    struct paths paths;
+    struct reachability reachability;
     struct sync sync;
     struct discovery discovery;
     struct join_server joins;

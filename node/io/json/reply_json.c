@@ -4,6 +4,7 @@
 
 // JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
+static const char *const PATHS[] = {"unknown", "direct", "outbound_only", "relayed", "unreachable"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
 static const char *const MATTERS[] = {"fleet", "node", "clone", "job", "channel", "operator", "more"};
@@ -72,6 +73,8 @@ static void describe_member(struct object out, const void *item)
     object_text(out, "name", member->name);
     object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), member->state);
     object_text_or_null(out, "address", member->address);
+    object_enum(out, "path", OBJECT_WORDS(PATHS), member->path);
+    object_text_or_null(out, "via", member->via);
     object_labels(out, "labels", &member->labels);
     object_resources(out, "capacity", &member->capacity);
     object_bool(out, "self", member->self);

@@ -70,24 +70,25 @@ static void send_garbage(struct attacker_link *link)
     buffer_deinit(&body);
 }
 
-static void send_bogus_detours(struct attacker_link *link)
+static void send_bogus_relays(struct attacker_link *link)
 {
     struct envelope_signer signer = agent_keys_signer(&link->keys);
-    struct message_detour detour = {.from = node_id_of(&signer.key), .is_caller = true};
+    struct message_relay relay = {
+        .from = node_id_of(&signer.key), .is_caller = true, .kind = MESSAGE_RELAY_OPEN};
     struct buffer body = {0};
     for (int i = 0; i < GARBAGE_COUNT; i++) {
         buffer_clear(&body);
-        clock_entropy(&detour.to, sizeof detour.to);
-        clock_entropy(&detour.channel, sizeof detour.channel);
-        message_detour_encode(&detour, &body);
-        if (!send_message(link, MESSAGE_DETOUR, &body))
+        clock_entropy(&relay.to, sizeof relay.to);
+        clock_entropy(&relay.channel, sizeof relay.channel);
+        message_relay_encode(&relay, &body);
+        if (!send_message(link, MESSAGE_RELAY, &body))
             break;
     }
     buffer_deinit(&body);
 }
 
 static void (*const ATTACKS[])(struct attacker_link *link) = {
-    flood_reconcile, flood_history, send_garbage, flood_authority, send_garbage, send_bogus_detours,
+    flood_reconcile, flood_history, send_garbage, flood_authority, send_garbage, send_bogus_relays,
 };
 
 static _Noreturn void pester_once(char **argv, size_t attack)

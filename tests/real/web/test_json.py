@@ -13,7 +13,7 @@ PUBLISHED = {
                int: "jobs paused owned running queued stored_bytes generation up_ms authority_number records repair_bytes rejected",
                bool: "takes_work drained isolated clock_trusted", list: "listen problems", dict: "members"},
     "member counts": {int: "alive suspect dead"},
-    "member": {str: "id name state address? confined version", int: "clock_offset_ms? generation silent_ms",
+    "member": {str: "id name state address? path via? confined version", int: "clock_offset_ms? generation silent_ms",
                bool: "self clock_trusted takes_work isolated", dict: "labels capacity"},
     "job": {str: "name namespace zone node? prefer? spread owner? next? problem?", int: "life version", bool: "paused running",
             list: "triggers not_node", dict: "where rolling? last?"},

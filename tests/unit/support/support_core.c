@@ -152,6 +152,7 @@ void support_core_deinit(struct support_core *core)
     gossip_free(core->fleet.gossip);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
+    paths_deinit(&core->net.paths);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
@@ -445,15 +446,11 @@ void support_core_drain(struct support_core *core)
 static size_t find_sent(const struct support_core *core, const struct node_id *to, enum message_type type,
                         size_t index, struct bytes *ret_body)
 {
-    const struct link *link = links_find_node(&core->net, to);
+    const struct path *path = paths_find(&core->net, to);
     size_t count = 0;
-    struct reader reader = reader_of(link ? buffer_view(&link->waiting) : (struct bytes){0});
-    while (reader.rest.size) {
-        bool is_match = reader_u8(&reader) == type;
-        const struct bytes body = reader_bytes(&reader, reader_u32(&reader));
-        if (is_match && count++ == index)
-            *ret_body = body;
-    }
+    for (size_t i = 0; path && i < path->count; i++)
+        if (path->queue[i].type == type && count++ == index)
+            *ret_body = buffer_view(&path->queue[i].body);
     return count;
 }
 

@@ -36,6 +36,16 @@ static struct print_text describe_problem(const struct control_member *member, u
     return (struct print_text){""};
 }
 
+static struct print_text describe_path(const struct control_member *member)
+{
+    static const char *const WORDS[] = {[CONTROL_PATH_UNKNOWN] = "-",
+                                        [CONTROL_PATH_DIRECT] = "direct",
+                                        [CONTROL_PATH_OUTBOUND_ONLY] = "outbound only",
+                                        [CONTROL_PATH_RELAYED] = "via ",
+                                        [CONTROL_PATH_UNREACHABLE] = "unreachable"};
+    return print_format("%s%s", WORDS[member->path], member->via);
+}
+
 static void add_member(struct grid *grid, const struct control_member *member, uint64_t up_ms)
 {
     static const enum terminal_colour COLOURS[] = {[CONTROL_ALIVE] = TERMINAL_GREEN,
@@ -52,6 +62,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
     grid_add_colour(grid, reply_json_member_states[member->state], COLOURS[member->state]);
     grid_add(grid, member->address[0] ? member->address : "-");
+    grid_add(grid, describe_path(member).text);
     grid_add(grid, labels[0] ? labels : "-");
     grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
     grid_add(grid, member->version[0] ? member->version : "-");
@@ -73,7 +84,7 @@ static int print_documents(struct client *client)
 
 static int print_table(struct client *client, bool is_all)
 {
-    static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "~LABELS",
+    static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "PATH", "~LABELS",
                                            "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
     CLEANUP(grid_deinit) struct grid grid = {0};

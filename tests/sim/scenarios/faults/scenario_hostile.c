@@ -6,6 +6,7 @@
 #include "node/core/core_state.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/relayed_links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
@@ -19,20 +20,16 @@
 
 enum { CONNECT_EACH_MS = 20 };
 
-static size_t count_detours(const struct sim_node *node)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < node->core->net.links.count; i++)
-        count += links_is_detour(node->core->net.links.items[i]);
-    return count;
-}
-
-static struct buffer detour_to(const struct core *to, const struct node_id *from, struct bytes bytes)
+static struct buffer relay_to(const struct core *to, const struct node_id *from, struct bytes bytes)
 {
     struct buffer body = {0};
-    const struct message_detour detour = {
-        .to = to->self.id, .from = *from, .channel = 7, .is_caller = true, .bytes = bytes};
-    message_detour_encode(&detour, &body);
+    const struct message_relay relay = {.to = to->self.id,
+                                        .from = *from,
+                                        .channel = 7,
+                                        .is_caller = true,
+                                        .kind = MESSAGE_RELAY_OPEN,
+                                        .bytes = bytes};
+    message_relay_encode(&relay, &body);
     return body;
 }
 
@@ -47,11 +44,11 @@ static void directly_linked_peer_cannot_use_relay(void **state)
     memcpy(options.identity.b, attacker->self.datagram_secret, sizeof options.identity.b);
     memset(options.ephemeral.b, 7, sizeof options.ephemeral.b);
     stream_init(&call, &options);
-    struct buffer body = detour_to(victim, &attacker->self.id, buffer_view(stream_output(&call)));
+    struct buffer body = relay_to(victim, &attacker->self.id, buffer_view(stream_output(&call)));
     uint64_t rejected = victim->self.rejected;
-    assert_true(links_send(&attacker->net, &victim->self.id, MESSAGE_DETOUR, buffer_view(&body)));
+    assert_true(links_send(&attacker->net, &victim->self.id, MESSAGE_RELAY, buffer_view(&body)));
     sim_run(sim, SECONDS(3));
-    assert_int_equal(count_detours(sim->nodes[1]), 0);
+    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 0);
     assert_true(victim->self.rejected > rejected);
     stream_deinit(&call);
     buffer_deinit(&body);
@@ -63,19 +60,17 @@ static void relayed_links_cannot_be_nested(void **state)
     (void)state;
     struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:00");
     struct core *attacker = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
-    const struct link shape = {
-        .node = victim->self.id, .far = victim->self.id, .via = sim->nodes[2]->core->self.id};
-    uint64_t id = links_detour(&attacker->net, &shape)->id;
+    uint64_t id = relay_open(&attacker->net, &victim->self.id, &sim->nodes[2]->core->self.id)->id;
     sim_run(sim, SECONDS(2));
     struct link *link = links_find(&attacker->net, id);
     assert_true(link && link->is_open);
-    assert_int_equal(count_detours(sim->nodes[1]), 1);
-    struct buffer body = detour_to(victim, &(struct node_id){{9}}, bytes_of_text("whatever"));
-    assert_int_equal(stream_send(&link->stream, MESSAGE_DETOUR, buffer_view(&body)), 0);
+    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 1);
+    struct buffer body = relay_to(victim, &(struct node_id){{9}}, bytes_of_text("whatever"));
+    assert_int_equal(stream_send(&link->stream, MESSAGE_RELAY, buffer_view(&body)), 0);
     links_write(&attacker->net, link);
     sim_run(sim, SECONDS(2));
     // Both the nested and the outer relayed link are closed
-    assert_int_equal(count_detours(sim->nodes[1]), 0);
+    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 0);
     buffer_deinit(&body);
     scenario_end(sim);
 }

@@ -7,6 +7,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/relayed_links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -372,29 +373,25 @@ static void node_without_udp_dies_and_returns(void **state)
     scenario_end(sim);
 }
 
-static size_t count_detours(const struct sim_node *node)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < node->core->net.links.count; i++)
-        count += links_is_detour(node->core->net.links.items[i]);
-    return count;
-}
-
 // The far end of a relayed connection disappears without a TCP reset.
 static void dead_relayed_connection_is_closed(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(15, 3, "2026-09-22 10:00:00");
     struct core *one = sim->nodes[0]->core, *other = sim->nodes[1]->core;
-    links_try_detour(&one->net, &other->self.id);
+    const uint64_t id = relay_open(&one->net, &other->self.id, &sim->nodes[2]->core->self.id)->id;
     sim_run(sim, SECONDS(1));
-    assert_int_equal(count_detours(sim->nodes[0]), 1);
+    assert_int_equal(relay_count(&sim->nodes[0]->core->net), 1);
+    for (size_t i = other->net.links.count; i-- > 0;)
+        if (links_is_relayed(other->net.links.items[i]))
+            links_forget(&other->net, other->net.links.items[i]);
     links_drop(other, &one->self.id);
+    links_send_on(&one->net, links_find(&one->net, id), MESSAGE_RECORDS, (struct bytes){0});
     for (int i = 0; i < 12; i++) {
         (void)links_send(&one->net, &other->self.id, MESSAGE_RECORDS, (struct bytes){0});
         sim_run(sim, SECONDS(1));
     }
-    assert_int_equal(count_detours(sim->nodes[0]), 0);
+    assert_int_equal(relay_count(&sim->nodes[0]->core->net), 0);
     scenario_end(sim);
 }
 

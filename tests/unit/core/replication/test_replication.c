@@ -115,7 +115,7 @@ static void record_is_resent_after_a_link_failure(void **state)
     const struct node_id replica = support_core_add_peer(core, OTHER, NULL);
     (void)any_job();
     write_record(&record);
-    links_close(&core->net, links_find_node(&core->net, &replica));
+    paths_reset(&core->net, &replica);
     assert_int_equal(count_sent(&replica), 0);
     replication_connected(&core->ledger, &replica);
     assert_int_equal(count_sent(&replica), 1);
@@ -215,7 +215,7 @@ static void flood_of_claims_is_paced_by_the_link(void **state)
     assert_int_equal(count_sent(&other), 16 + 2); // 16 claims, plus the result sent twice
     struct link *link = links_find_node(&core->net, &other);
     const struct replication_item *items = core->ledger.replication.items;
-    buffer_clear(&link->waiting);
+    paths_reset(&core->net, &other);
     link->is_open = true;
     link->unread_size = LINKS_FLOOD_BYTES;
     replication_drained(&core->ledger);

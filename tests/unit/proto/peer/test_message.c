@@ -262,19 +262,22 @@ static void a_window_ends_four_times_as_far_back_as_the_one_before(void **state)
 static void relay_message_round_trips(void **state)
 {
     (void)state;
-    const struct message_detour detour = {
+    const struct message_relay relay = {
         .to = {{1}}, .from = {{2}}, .channel = 7, .is_caller = true, .bytes = bytes_of("abc", 3)};
     struct buffer body = {0};
-    struct message_detour got;
-    message_detour_encode(&detour, &body);
-    assert_int_equal(message_detour_decode(buffer_view(&body), &got), 0);
-    assert_true(node_id_equal(&got.to, &detour.to) && node_id_equal(&got.from, &detour.from));
-    assert_true(got.channel == 7 && got.is_caller && bytes_equal(got.bytes, detour.bytes));
+    struct message_relay got;
+    message_relay_encode(&relay, &body);
+    assert_int_equal(message_relay_decode(buffer_view(&body), &got), 0);
+    assert_true(node_id_equal(&got.to, &relay.to) && node_id_equal(&got.from, &relay.from));
+    assert_true(got.channel == 7 && got.is_caller && bytes_equal(got.bytes, relay.bytes));
     size_t head = body.size - 3;
-    assert_int_equal(message_detour_decode(bytes_of(body.data, head), &got), 0);
-    assert_int_equal(message_detour_decode(bytes_of(body.data, head - 1), &got), MESSAGE_MALFORMED);
-    body.data[head - 1] = 2;
-    assert_int_equal(message_detour_decode(buffer_view(&body), &got), MESSAGE_MALFORMED);
+    assert_int_equal(message_relay_decode(bytes_of(body.data, head), &got), 0);
+    assert_int_equal(message_relay_decode(bytes_of(body.data, head - 1), &got), MESSAGE_MALFORMED);
+    body.data[head - 1] = MESSAGE_RELAY_CLOSE + 1;
+    assert_int_equal(message_relay_decode(buffer_view(&body), &got), MESSAGE_MALFORMED);
+    body.data[head - 1] = MESSAGE_RELAY_CLOSE;
+    body.data[head - 2] = 2;
+    assert_int_equal(message_relay_decode(buffer_view(&body), &got), MESSAGE_MALFORMED);
     buffer_deinit(&body);
 }
 

@@ -1,0 +1,188 @@
+#include "node/core/transport/link_monitor.h"
+
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+
+static void send_signal(struct net *net, struct link *link, enum message_path_kind kind)
+{
+    const uint8_t body = (uint8_t)kind;
+    links_send_on(net, link, MESSAGE_PATH, bytes_of(&body, sizeof body));
+}
+
+static void ping(struct net *net, struct link *link)
+{
+    link->ping_due_ms = 0;
+    if (link->ping_ms || node_id_equal(&link->node, &net->self->id))
+        return;
+    link->ping_ms = net->self->now_ms;
+    link->pinged_size = link->unread_size;
+    paths_wake(net, link->ping_ms + LINK_MONITOR_STALL_MS);
+    send_signal(net, link, MESSAGE_PATH_PING);
+}
+
+// Asks the other end of a relayed link to confirm its data, if the sender will soon have to pause or a direct
+// link is waiting to take over.
+static void request_confirmation(struct net *net, struct link *link)
+{
+    if (links_is_relayed(link) && link->is_open && link->unread_size &&
+        (link->unread_size >= LIMIT_STREAM_BURST_SIZE / 2 || links_find_working(net, &link->node, true)))
+        ping(net, link);
+}
+
+// Returns the time within which some data should come back after a message, or 0 if none is expected.
+static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
+{
+    switch (type) {
+    case MESSAGE_PATH:
+        return 0;
+    case MESSAGE_STORE:
+        return LINK_MONITOR_STORE_MS;
+    case MESSAGE_RECORDS:
+    case MESSAGE_STORED:
+    case MESSAGE_REPLY:
+    case MESSAGE_PROVISIONAL:
+    case MESSAGE_HEALTH:
+    case MESSAGE_WATCH:
+    case MESSAGE_WATCH_EVENTS:
+        return links_is_relayed(link) ? LINK_MONITOR_STORE_MS : 0; // TCP notices the loss on a direct link
+    default:
+        return LINK_MONITOR_REPLY_MS;
+    }
+}
+
+void link_monitor_on_sent(struct net *net, struct link *link, enum message_type type, size_t size)
+{
+    const uint64_t now_ms = net->self->now_ms, delay_ms = reply_delay_ms(link, type);
+    if (type == MESSAGE_PATH)
+        return;
+    link->message_ms = now_ms;
+    if (delay_ms && now_ms - link->received_ms >= LINK_MONITOR_FRESH_MS &&
+        (!link->ping_due_ms || now_ms + delay_ms < link->ping_due_ms)) {
+        link->ping_due_ms = now_ms + delay_ms;
+        paths_wake(net, link->ping_due_ms);
+    }
+    if (links_is_relayed(link)) {
+        link->unread_size += 1 + size;
+        request_confirmation(net, link);
+    }
+}
+
+void link_monitor_on_received(struct net *net, struct link *link)
+{
+    link->received_ms = net->self->now_ms;
+    link->ping_due_ms = 0;
+    if (!link->is_stalled)
+        return;
+    link->is_stalled = false;
+    paths_wake(net, link->received_ms + LINK_MONITOR_STALL_MS);
+    paths_flush(net, &link->node);
+}
+
+void link_monitor_on_open(struct net *net, const struct link *opened)
+{
+    // A peer that comes through a relay has given up its other links, so replies must not go there.
+    const bool is_replacement = opened->is_inbound && links_is_relayed(opened);
+    for (size_t i = net->links.count; i-- > 0;) {
+        struct link *link = net->links.items[i];
+        if (!link->is_open || !node_id_equal(&link->node, &opened->node))
+            continue;
+        if (is_replacement && net->self->now_ms - link->received_ms >= LINK_MONITOR_FRESH_MS) {
+            ping(net, link);
+            link->is_stalled = true;
+        }
+        request_confirmation(net, link);
+    }
+}
+
+void link_monitor_on_ping(struct net *net, struct link *link)
+{
+    send_signal(net, link, MESSAGE_PATH_PONG);
+}
+
+void link_monitor_on_pong(struct net *net, struct link *link)
+{
+    if (link->ping_ms && links_is_relayed(link))
+        link->unread_size -= MIN_OF(link->unread_size, link->pinged_size);
+    link->ping_ms = 0;
+    request_confirmation(net, link);
+}
+
+// Returns when a link with an unanswered ping counts as stalled. The ping may be waiting behind a backlog.
+static uint64_t stall_ms(const struct net *net, const struct link *link)
+{
+    return MAX_OF(link->ping_ms, link->received_ms) +
+           (links_is_full(net, link) ? LINK_MONITOR_SILENT_MS : LINK_MONITOR_STALL_MS);
+}
+
+static void advance_link(struct net *net, struct link *link)
+{
+    const uint64_t now_ms = net->self->now_ms;
+    if (links_is_relayed(link) && !links_find_open(net, &link->via, true)) {
+        links_close(net, link); // data may have been lost with the link to the relay
+        return;
+    }
+    if (link->ping_due_ms && now_ms >= link->ping_due_ms)
+        ping(net, link);
+    if (link->ping_due_ms)
+        paths_wake(net, link->ping_due_ms);
+    if (!link->ping_ms || link->is_stalled)
+        return;
+    if (now_ms < stall_ms(net, link)) {
+        paths_wake(net, stall_ms(net, link));
+        return;
+    }
+    link->is_stalled = true;
+    paths_search(net, &link->node, false);
+}
+
+void link_monitor_advance(struct net *net)
+{
+    for (size_t i = net->links.count; i-- > 0;)
+        if (net->links.items[i]->is_open)
+            advance_link(net, net->links.items[i]);
+}
+
+static bool has_expired(const struct net *net, const struct link *link)
+{
+    const uint64_t now_ms = net->self->now_ms;
+    if (!link->is_open)
+        return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
+    if (!links_is_relayed(link))
+        return now_ms - link->used_ms > LINKS_IDLE_MS;
+    // The limit on a ping's age stops a malicious relay from holding a link by passing on a byte at a time.
+    return now_ms - link->used_ms > LINK_MONITOR_KEEP_MS ||
+           (link->ping_ms && now_ms - link->ping_ms > LINKS_IDLE_MS) ||
+           (link->is_stalled && now_ms > stall_ms(net, link) + LINK_MONITOR_SILENT_MS);
+}
+
+// Marks the direct links that get keepalives.
+static void mark_kept(struct net *net)
+{
+    for (size_t i = 0; i < net->links.count; i++) {
+        struct link *link = net->links.items[i];
+        link->is_kept = net->fleet->is_outbound_only && link->is_open && !links_is_relayed(link) &&
+                        net->self->now_ms - link->message_ms < LINK_MONITOR_KEEP_MS &&
+                        link == links_find_working(net, &link->node, true);
+    }
+    for (size_t i = 0; i < net->links.count; i++) {
+        const struct link *link = net->links.items[i];
+        struct link *carrier =
+            links_is_relayed(link) && link->is_open ? links_find_working(net, &link->via, true) : NULL;
+        if (carrier)
+            carrier->is_kept = true;
+    }
+}
+
+void link_monitor_tick(struct net *net)
+{
+    mark_kept(net);
+    reachability_tick(net);
+    for (size_t i = net->links.count; i-- > 0;) {
+        struct link *link = net->links.items[i];
+        if (has_expired(net, link))
+            links_close(net, link);
+        else if (link->is_kept && net->self->now_ms - link->received_ms >= LINK_MONITOR_KEEPALIVE_MS)
+            ping(net, link);
+    }
+}

@@ -1,0 +1,372 @@
+#include "node/core/transport/paths.h"
+
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/link_monitor.h"
+#include "node/core/transport/net.h"
+#include "node/core/transport/relayed_links.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { ROUND_DIAL, ROUND_DIAL_BACK, ROUND_RELAY }; // the round in which each way starts at the latest
+
+static void clear_queue(struct path *path)
+{
+    for (size_t i = 0; i < path->count; i++)
+        buffer_deinit(&path->queue[i].body);
+    free(path->queue);
+    path->queue = NULL;
+    path->count = path->capacity = path->queued_size = 0;
+}
+
+void paths_deinit(struct paths *paths)
+{
+    for (size_t i = 0; i < paths->count; i++) {
+        clear_queue(paths->items[i]);
+        free(paths->items[i]);
+    }
+    free(paths->items);
+    *paths = (struct paths){0};
+}
+
+static int compare_path(const void *element, const void *node)
+{
+    struct path *const *path = element;
+    return memcmp(&(*path)->node, node, sizeof(struct node_id));
+}
+
+struct path *paths_find(const struct net *net, const struct node_id *node)
+{
+    size_t at;
+    bool is_found = sorted_find(SORTED(net->paths.items, net->paths.count, compare_path), node, &at);
+    return is_found ? net->paths.items[at] : NULL;
+}
+
+struct path *paths_get(struct net *net, const struct node_id *node)
+{
+    struct paths *paths = &net->paths;
+    size_t at;
+    if (sorted_find(SORTED(paths->items, paths->count, compare_path), node, &at))
+        return paths->items[at];
+    struct path *path = base_alloc(1, sizeof *path);
+    path->node = *node;
+    *SORTED_INSERT(paths->items, paths->count, paths->capacity, at) = path;
+    return path;
+}
+
+static bool is_recent(const struct net *net, uint64_t at_ms, uint64_t within_ms)
+{
+    return at_ms && net->self->now_ms - at_ms < within_ms;
+}
+
+// --- the three ways ---
+
+// Returns the connection that this node is opening to `node`, or NULL.
+static struct link *find_dial(const struct net *net, const struct node_id *node)
+{
+    for (size_t i = 0; i < net->links.count; i++) {
+        struct link *link = net->links.items[i];
+        if (links_is_dialing(link) && !link->is_test && node_id_equal(&link->node, node))
+            return link;
+    }
+    return NULL;
+}
+
+static void dial(struct net *net, struct path *path)
+{
+    if (!find_dial(net, &path->node) && links_dial(net, &path->node))
+        path->dialed_ms = net->self->now_ms;
+}
+
+// The request goes to the source of the node's last datagram, because a NAT forwards only that address.
+static void request_dial_back(struct net *net, const struct path *path)
+{
+    static const uint8_t request = MESSAGE_DIAL_BACK_DATAGRAM;
+    const struct members_node *member = gossip_find(net->fleet->gossip, &path->node);
+    struct address address = member ? member->source : (struct address){0};
+    if (address.ip_size || fleet_address(net->fleet, &path->node, &address))
+        peers_send(net, &path->node, &address, bytes_of(&request, sizeof request));
+}
+
+void paths_on_dial_back(struct net *net, const struct node_id *from)
+{
+    struct path *path = paths_get(net, from);
+    const struct link *link = links_find_working(net, from, true);
+    // A link that has just opened has crossed the request. An older one may be dead at the other end.
+    if ((link && is_recent(net, link->opened_ms, PATHS_ROUND_MS)) ||
+        is_recent(net, path->requested_ms, PATHS_STAGGER_MS))
+        return;
+    path->requested_ms = net->self->now_ms;
+    dial(net, path);
+}
+
+static bool may_use_relay(const struct path *path)
+{
+    for (size_t i = 0; i < path->count; i++)
+        if (!path->queue[i].is_direct)
+            return true;
+    return false;
+}
+
+// Returns true if the node is only ever dialled: it is offline, or it is a clone of this node.
+static bool is_dial_only(const struct net *net, const struct node_id *node)
+{
+    return node_id_equal(node, &net->self->id) || fleet_is_out(net->fleet) ||
+           fleet_is_offline(net->fleet, node);
+}
+
+static void run_round(struct net *net, struct path *path)
+{
+    const unsigned round = path->round++;
+    path->tried_ms = net->self->now_ms;
+    path->round_ms = net->self->now_ms + (round < ROUND_RELAY ? PATHS_STAGGER_MS : PATHS_ROUND_MS);
+    if (round == ROUND_DIAL && !node_id_is_zero(&path->via) && may_use_relay(path) &&
+        fleet_is_counted(net->fleet, &path->via))
+        (void)relay_open(net, &path->node, &path->via);
+    if (is_dial_only(net, &path->node))
+        return;
+    if (!is_recent(net, path->dialed_ms, PATHS_STAGGER_MS))
+        dial(net, path);
+    const struct link *dialing = find_dial(net, &path->node);
+    if (dialing && dialing->is_connected && round <= ROUND_RELAY)
+        return; // the node accepts connections and is probably just busy
+    const unsigned head_start = fleet_is_outbound_only(net->fleet, &path->node);
+    if (round + head_start >= ROUND_DIAL_BACK)
+        request_dial_back(net, path);
+    if (round + head_start >= ROUND_RELAY && may_use_relay(path))
+        relay_search(net, path);
+}
+
+// --- the queue ---
+
+bool paths_enqueue(struct net *net, const struct node_id *node, enum message_type type, struct bytes body,
+                   bool is_direct)
+{
+    struct address address;
+    if (!links_address(net, node, &address))
+        return false;
+    struct path *path = paths_get(net, node);
+    if (path->queued_size + sizeof *path->queue + body.size > PATHS_QUEUE_SIZE_MAX) {
+        clear_queue(path);
+        return false;
+    }
+    if (!is_recent(net, path->tried_ms, PATHS_PAUSE_MS))
+        path->unreachable_ms = path->relay_cursor = 0;
+    if (!is_direct && !path->unreachable_ms)
+        path->unreachable_ms = net->self->now_ms;
+    if (!path->count || (!is_direct && !may_use_relay(path))) {
+        path->round = ROUND_DIAL;
+        path->round_ms = path->tried_ms = net->self->now_ms;
+        paths_wake(net, path->round_ms);
+        dial(net, path);
+    }
+    struct paths_message *message = APPEND(path->queue, path->count, path->capacity);
+    *message = (struct paths_message){.type = type, .is_direct = is_direct, .queued_ms = net->self->now_ms};
+    buffer_add(&message->body, body.data, body.size);
+    path->queued_size += sizeof *message + body.size;
+    return true;
+}
+
+void paths_search(struct net *net, const struct node_id *node, bool is_direct)
+{
+    static const uint8_t nothing = MESSAGE_PATH_NOTHING;
+    const struct path *path = paths_find(net, node);
+    bool is_searching = path && (is_direct ? path->count > 0 : may_use_relay(path));
+    if (!is_searching && !links_find_working(net, node, is_direct))
+        (void)paths_enqueue(net, node, MESSAGE_PATH, bytes_of(&nothing, sizeof nothing), is_direct);
+}
+
+// Removes the messages that have a working link, and those that have expired. An expired message is written
+// to a stalled link if there is one, because the node may only be slow.
+static void drain_queue(struct net *net, struct path *path)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < path->count; i++) {
+        struct paths_message message = path->queue[i];
+        struct link *link = links_find_open(net, &path->node, message.is_direct);
+        if ((!link || link->is_stalled) && net->self->now_ms - message.queued_ms < PATHS_QUEUE_MS) {
+            path->queue[kept++] = message;
+            continue;
+        }
+        if (link)
+            links_send_on(net, link, message.type, buffer_view(&message.body));
+        path->queued_size -= sizeof message + message.body.size;
+        buffer_deinit(&message.body);
+    }
+    path->count = kept;
+    if (!kept)
+        clear_queue(path);
+}
+
+void paths_flush(struct net *net, const struct node_id *node)
+{
+    struct path *path = paths_find(net, node);
+    if (!path)
+        return;
+    path->unreachable_ms = path->relay_cursor = 0;
+    drain_queue(net, path);
+}
+
+void paths_reset(struct net *net, const struct node_id *node)
+{
+    struct path *path = paths_find(net, node);
+    if (!path)
+        return;
+    clear_queue(path);
+    path->unreachable_ms = path->failed_ms = path->redial_ms = path->redial_delay_ms = 0;
+}
+
+// --- links that open and close ---
+
+// Closes this node's attempts that `winner` has made unnecessary. A dial that has connected is left to
+// finish, because the other end may already be using it.
+static void close_losers(struct net *net, const struct link *winner)
+{
+    for (size_t i = net->links.count; i-- > 0;) {
+        struct link *link = net->links.items[i];
+        if (link->is_open || link->is_inbound || link->is_test || !node_id_equal(&link->node, &winner->node))
+            continue;
+        // If both ends open a relayed link at once, each must not cancel the one that the other has accepted.
+        bool is_needless = links_is_relayed(link) ? !links_is_relayed(winner) || !winner->is_inbound
+                                                  : !links_is_relayed(winner) && !link->is_connected;
+        if (is_needless)
+            links_close(net, link);
+    }
+}
+
+static void on_direct_open(struct net *net, struct path *path, const struct link *link)
+{
+    const struct link *dialing = find_dial(net, &path->node);
+    bool is_dial_stuck =
+        is_recent(net, path->failed_ms, PATHS_QUEUE_MS) || (dialing && !dialing->is_connected);
+    if (!link->is_inbound)
+        path->dialed_back_ms = 0;
+    else if (is_dial_stuck && (path->count ? path->round > ROUND_DIAL_BACK : !node_id_is_zero(&path->via)))
+        path->dialed_back_ms = net->self->now_ms;
+    bool is_requested = is_recent(net, path->requested_ms, PATHS_QUEUE_MS) || !node_id_is_zero(&path->via);
+    reachability_on_open(net, link, is_requested);
+    path->via = (struct node_id){0};
+    path->redial_ms = path->redial_delay_ms = 0;
+}
+
+static void redial(struct net *net, struct path *path)
+{
+    size_t dial_count = 0;
+    if (net->self->now_ms < path->redial_ms || links_find_working(net, &path->node, true))
+        return;
+    for (size_t i = 0; i < net->links.count; i++)
+        dial_count += links_is_dialing(net->links.items[i]);
+    if (dial_count >= PATHS_REDIAL_COUNT_MAX)
+        return;
+    path->redial_delay_ms =
+        MIN_OF(MAX_OF(2 * path->redial_delay_ms, (uint64_t)PATHS_REDIAL_MS), (uint64_t)PATHS_REDIAL_MS_MAX);
+    path->redial_ms = net->self->now_ms + path->redial_delay_ms;
+    dial(net, path);
+}
+
+void paths_on_open(struct net *net, struct link *link)
+{
+    struct path *path = paths_get(net, &link->node);
+    if (links_is_relayed(link)) {
+        path->via = net->paths.last_relay = link->via;
+        if (link->is_inbound)
+            path->redial_ms = 0; // the other end could not dial us, so dial back now
+        redial(net, path);
+    } else if (!node_id_equal(&link->node, &net->self->id)) {
+        on_direct_open(net, path, link);
+    }
+    close_losers(net, link);
+    if (!links_is_relayed(link))
+        path->failed_ms = 0;
+    link_monitor_on_open(net, link);
+    paths_flush(net, &link->node);
+}
+
+void paths_on_closed(struct net *net, const struct link *link)
+{
+    struct path *path = paths_find(net, &link->node);
+    if (!links_is_relayed(link) && link->is_open)
+        paths_wake(net, net->self->now_ms); // links that were relayed over this one must be closed
+    if (!path || !links_is_dialing(link))
+        return;
+    path->failed_ms = net->self->now_ms;
+    if (is_dial_only(net, &link->node) && !links_find_node(net, &link->node)) {
+        clear_queue(path);
+    } else if (path->count && path->round == ROUND_DIAL_BACK) { // a refused dial need not be waited for
+        path->round_ms = net->self->now_ms;
+        paths_wake(net, path->round_ms);
+    }
+}
+
+// --- timers ---
+
+void paths_wake(struct net *net, uint64_t at_ms)
+{
+    net->paths.next_ms = MIN_OF(paths_deadline_ms(net), MAX_OF(at_ms, UINT64_C(1)));
+}
+
+uint64_t paths_deadline_ms(const struct net *net)
+{
+    return net->paths.next_ms ? net->paths.next_ms : UINT64_MAX;
+}
+
+void paths_advance(struct net *net)
+{
+    if (net->self->now_ms < paths_deadline_ms(net))
+        return;
+    net->paths.next_ms = 0;
+    link_monitor_advance(net);
+    // A round may insert paths, which only makes this loop visit some of them twice.
+    for (size_t i = 0; i < net->paths.count; i++) {
+        struct path *path = net->paths.items[i];
+        if (path->count && net->self->now_ms >= path->round_ms) {
+            drain_queue(net, path);
+            if (path->count)
+                run_round(net, path);
+        }
+        if (path->count)
+            paths_wake(net, path->round_ms);
+    }
+}
+
+void paths_tick(struct net *net)
+{
+    for (size_t i = net->links.count; i-- > 0;) {
+        const struct link *link = net->links.items[i];
+        if (links_is_relayed(link) && link->is_open)
+            redial(net, paths_get(net, &link->node));
+    }
+}
+
+// --- for other modules and for users ---
+
+uint64_t paths_unreachable_ms(const struct net *net, const struct node_id *node)
+{
+    const struct path *path = paths_find(net, node);
+    if (!path || !path->unreachable_ms || !is_recent(net, path->tried_ms, PATHS_PAUSE_MS))
+        return 0;
+    return net->self->now_ms - path->unreachable_ms;
+}
+
+void paths_show(const struct net *net, struct control_member *member)
+{
+    const struct path *path = paths_find(net, &member->node);
+    member->via = "";
+    if (member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT) {
+        member->path = CONTROL_PATH_UNKNOWN;
+    } else if (!member->self && paths_unreachable_ms(net, &member->node) >= PATHS_QUEUE_MS) {
+        member->path = CONTROL_PATH_UNREACHABLE;
+    } else if (path && !node_id_is_zero(&path->via) && !links_find_working(net, &member->node, true)) {
+        member->path = CONTROL_PATH_RELAYED;
+        member->via = fleet_node_name(net->fleet, &path->via);
+    } else {
+        // A node that has had to dial back needs a few seconds to test and announce that it is outbound-only.
+        bool is_outbound_only = fleet_is_outbound_only(net->fleet, &member->node) ||
+                                (path && is_recent(net, path->dialed_back_ms, PATHS_PAUSE_MS));
+        member->path = is_outbound_only ? CONTROL_PATH_OUTBOUND_ONLY : CONTROL_PATH_DIRECT;
+    }
+}

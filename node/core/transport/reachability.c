@@ -1,0 +1,137 @@
+#include "node/core/transport/reachability.h"
+
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+#include "node/core/transport/relayed_links.h"
+
+#include <stdlib.h>
+
+static void send_signal(struct net *net, const struct node_id *to, enum message_path_kind kind)
+{
+    const uint8_t body = (uint8_t)kind;
+    (void)links_send_direct(net, to, MESSAGE_PATH, bytes_of(&body, sizeof body));
+}
+
+// --- testing a peer ---
+
+void reachability_on_request(struct net *net, const struct node_id *from)
+{
+    struct path *path = paths_get(net, from);
+    if (path->tested_ms && net->self->now_ms - path->tested_ms < PATHS_ROUND_MS)
+        return;
+    path->tested_ms = net->self->now_ms;
+    struct link *link = links_dial(net, from);
+    if (link)
+        link->is_test = true;
+}
+
+void reachability_on_test_closed(struct net *net, const struct link *link)
+{
+    if (link->has_passed)
+        paths_get(net, &link->node)->dialed_back_ms = 0;
+    if (links_find_working(net, &link->node, true))
+        send_signal(net, &link->node, link->has_passed ? MESSAGE_PATH_PASSED : MESSAGE_PATH_FAILED);
+}
+
+// --- being tested ---
+
+void reachability_on_open(struct net *net, const struct link *link, bool is_requested)
+{
+    struct reachability *state = &net->reachability;
+    const bool is_outdated =
+        state->is_dialable && net->self->now_ms - state->dialed_ms > REACHABILITY_VALID_MS;
+    if (net->fleet->is_outbound_only) {
+        if (link->is_inbound && node_id_equal(&link->node, &state->tester))
+            state->test_ms = 0;
+    } else if (link->is_inbound) {
+        state->dialed_ms = net->self->now_ms;
+        // One peer's success does not answer the doubt that another peer has raised.
+        state->is_dialable |= node_id_is_zero(&state->tester) || node_id_equal(&link->node, &state->tester);
+    } else if ((is_requested || is_outdated) && !state->is_awaited) {
+        state->is_dialable = false;
+        state->tester = link->node;
+    }
+}
+
+void reachability_moved(struct net *net)
+{
+    net->reachability = (struct reachability){.test_ms = net->self->now_ms + REACHABILITY_FIRST_MS};
+}
+
+void reachability_on_result(struct net *net, const struct node_id *from, bool has_passed)
+{
+    struct reachability *state = &net->reachability;
+    if (!state->is_awaited || !node_id_equal(from, &state->tester))
+        return;
+    state->is_awaited = false;
+    state->is_dialable = has_passed;
+    state->dialed_ms = net->self->now_ms;
+    state->delay_ms = has_passed ? 0 : MIN_OF(2 * state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS_MAX);
+    state->delay_ms = MAX_OF(state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS);
+    state->test_ms = net->self->now_ms + state->delay_ms;
+    if (net->fleet->is_outbound_only != has_passed)
+        return;
+    net->fleet->is_outbound_only = !has_passed;
+    fleet_renew(net->fleet);
+    outbox_notice(&net->self->outbox, EFFECT_INFO,
+                  has_passed ? "%s can connect to this node again"
+                             : "%s cannot connect to this node, so this node keeps outbound connections open",
+                  fleet_node_name(net->fleet, from));
+}
+
+// Picks a live peer that this node has dialled. Returns false if there is none.
+static bool choose_tester(const struct net *net, struct node_id *ret_id)
+{
+    for (size_t i = 0; i < net->links.count; i++) {
+        const struct link *link = net->links.items[i];
+        if (link->is_open && !link->is_stalled && !link->is_inbound && !links_is_relayed(link) &&
+            !node_id_equal(&link->node, &net->self->id) && fleet_is_counted(net->fleet, &link->node)) {
+            *ret_id = link->node;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void request_test(struct net *net)
+{
+    struct reachability *state = &net->reachability;
+    if (net->self->now_ms < MAX_OF(state->test_ms, net->self->booted_ms + REACHABILITY_FIRST_MS))
+        return;
+    if (state->is_awaited || !fleet_is_counted(net->fleet, &state->tester))
+        state->tester = (struct node_id){0};
+    state->is_awaited = false;
+    if (state->is_dialable || (node_id_is_zero(&state->tester) && !choose_tester(net, &state->tester)))
+        return;
+    state->is_awaited = true;
+    state->test_ms = net->self->now_ms + REACHABILITY_RETRY_MS;
+    send_signal(net, &state->tester, MESSAGE_PATH_TEST);
+}
+
+static void keep_home_relays(struct net *net)
+{
+    AUTO_FREE struct node_id *ids = NULL;
+    const size_t count = relay_rank(net, &net->self->id, &ids);
+    for (size_t i = 0, kept = 0; i < count && kept < REACHABILITY_RELAY_COUNT; i++) {
+        if (fleet_is_outbound_only(net->fleet, &ids[i]))
+            continue;
+        kept++;
+        struct link *link = links_find_working(net, &ids[i], true);
+        const uint64_t failed_ms = paths_get(net, &ids[i])->failed_ms;
+        if (link)
+            link->is_kept = true;
+        else if (!failed_ms || net->self->now_ms - failed_ms >= REACHABILITY_RETRY_MS)
+            paths_search(net, &ids[i], true);
+    }
+}
+
+void reachability_tick(struct net *net)
+{
+    if (fleet_is_out(net->fleet))
+        return;
+    request_test(net);
+    if (net->fleet->is_outbound_only)
+        keep_home_relays(net);
+}
