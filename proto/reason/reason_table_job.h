@@ -40,6 +40,8 @@
     ROW(QUARANTINED_ON_NODE, OTHER, \
         "{node} went down {count:number} times while the job ran: it is suspended for an hour, or until it " \
         "is run manually") \
+    ROW(UPSTREAM_ARRIVED_LATE, OTHER, \
+        "the result of {upstream:job} arrived {late:duration} after it ended, beyond the catch-up window") \
     ROW(UPSTREAM_TOO_FREQUENT, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour, so " \
         "dependent runs are skipped") \

@@ -27,7 +27,6 @@ enum {
     INTERVAL_MS = 1000,
     STEP_JOB_COUNT = 1024,        // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000, // how long an occurrence stays in memory once it has its final outcome
-    SETTLED_KEEP_COUNT = 64,      // number of newest occurrences per job that stay regardless of age
     // A trigger's schedule cursor is written to disk once it has advanced by this much
     CURSOR_WRITE_MS = 1800 * 1000,
 };
@@ -50,7 +49,7 @@ static void maintain_job(struct core *core, struct job *job)
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
     triggers_scan(&core->schedule, job);
-    attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
+    attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     core->round.due_count += job->attempts.count;
     write_cursors(core, job);
     suspension_tick(&core->schedule, job);

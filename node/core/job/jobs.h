@@ -103,6 +103,8 @@ struct job_early_takeover {
 };
 
 enum {
+    JOBS_SETTLED_KEEP_COUNT =
+        64,                // number of newest occurrences per job that stay in memory regardless of age
     JOBS_ZONE_MS = 1000,   // upper bound on the time needed to load a time zone
     JOBS_QUEUED_MS = 1000, // shorter waits in the queue are not reported
 };

@@ -92,13 +92,47 @@ static void fire(struct schedule *schedule, struct job *job, const struct attemp
                   reason_text(reason.packed).text);
 }
 
+static int64_t window_ms(const struct schedule *schedule, const struct job *job)
+{
+    int64_t within_ms = misfire_catch_up_ms(jobs_definition(schedule->jobs, job), COMPLETIONS_WINDOW_MS);
+    return within_ms ? within_ms : 60 * 1000;
+}
+
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
 {
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    int64_t window_ms = misfire_catch_up_ms(definition, COMPLETIONS_WINDOW_MS);
-    if (!window_ms)
-        window_ms = 60 * 1000;
-    return MAX_OF(schedule->self->wall_ms - window_ms, stamp_wall_ms(job->spec.since));
+    return MAX_OF(schedule->self->wall_ms - window_ms(schedule, job), stamp_wall_ms(job->spec.since));
+}
+
+// Returns true if the job's occurrences in memory reach back to `since_ms`, so that one which is not among
+// them has not run.
+static bool is_known_since(const struct schedule *schedule, const struct job *job, int64_t since_ms)
+{
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if ((due->attempt_count ? due->attempts[0].claimed_ms : due->settled_ms) <= since_ms)
+            return true;
+    }
+    const int64_t up_ms = (int64_t)(schedule->self->now_ms - schedule->self->booted_ms);
+    return job->attempts.count < JOBS_SETTLED_KEEP_COUNT && since_ms >= schedule->self->wall_ms - up_ms;
+}
+
+// Records the run as missed if the upstream result reached this node only after the catch-up window had
+// closed.
+static void close_if_late(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                          const struct completions_view *view, size_t newest)
+{
+    const struct completions_item *item = view->items[newest];
+    const int64_t ended_ms = item->result.ended_ms;
+    struct completions_found found;
+    if (ended_ms <= stamp_wall_ms(job->spec.since) || !completions_find(of, view, newest, &found))
+        return;
+    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &found.cause);
+    if (item->arrived_ms - ended_ms < window_ms(schedule, job) || attempts_find(&job->attempts, &key) ||
+        !is_known_since(schedule, job, ended_ms))
+        return;
+    const uint64_t late_ms = (uint64_t)(item->arrived_ms - ended_ms) / 1000 * 1000;
+    schedule_close(schedule, job, &key, LEDGER_MISSED,
+                   reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->occurrence.job, late_ms).packed);
 }
 
 static int64_t last_end_ms(const struct completions_view *view, const struct completions_found *found)
@@ -118,9 +152,13 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         const struct definition *definition = jobs_definition(schedule->jobs, job);
         const struct upstream_trigger candidate = {job->name, &definition->triggers[i], i};
         struct completions_found found;
-        if (candidate.trigger->kind != DEFINITION_AFTER ||
-            view->results[newest].ended_ms <= window_start_ms(schedule, job) ||
-            !completions_find(&candidate, view, newest, &found) ||
+        if (candidate.trigger->kind != DEFINITION_AFTER)
+            continue;
+        if (view->results[newest].ended_ms <= window_start_ms(schedule, job)) {
+            close_if_late(schedule, job, &candidate, view, newest);
+            continue;
+        }
+        if (!completions_find(&candidate, view, newest, &found) ||
             blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);

@@ -145,6 +145,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->record = row->record;
     item->index = row->index;
     item->signer = row->signer;
+    item->arrived_ms = sources->self->is_ready ? sources->self->wall_ms : 0;
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     item->result.job = item->occurrence.job;

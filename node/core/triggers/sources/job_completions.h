@@ -47,6 +47,7 @@ struct completions_item {
     uint32_t index; // position of the item within its record
     struct node_id signer;
     struct buffer envelope; // owned
+    int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
     uint64_t serial;        // sequence number in order of arrival
 };
 
