@@ -37,11 +37,26 @@ void reachability_on_test_closed(struct net *net, const struct link *link)
 
 // --- being tested ---
 
+static bool is_outdated(const struct net *net)
+{
+    const struct reachability *state = &net->reachability;
+    return state->is_dialable && net->self->now_ms - state->dialed_ms > REACHABILITY_VALID_MS;
+}
+
+// A link that is kept open may be older than a firewall, so it does not show that new connections pass.
+static void doubt_kept_links(struct net *net)
+{
+    for (size_t i = 0; i < net->links.count && is_outdated(net); i++) {
+        if (!net->links.items[i]->is_kept)
+            continue;
+        net->reachability.is_dialable = false;
+        net->reachability.tester = net->links.items[i]->node;
+    }
+}
+
 void reachability_on_open(struct net *net, const struct link *link, bool is_requested)
 {
     struct reachability *state = &net->reachability;
-    const bool is_outdated =
-        state->is_dialable && net->self->now_ms - state->dialed_ms > REACHABILITY_VALID_MS;
     if (net->fleet->is_outbound_only) {
         if (link->is_inbound && node_id_equal(&link->node, &state->tester))
             state->test_ms = 0;
@@ -49,7 +64,7 @@ void reachability_on_open(struct net *net, const struct link *link, bool is_requ
         state->dialed_ms = net->self->now_ms;
         // One peer's success does not answer the doubt that another peer has raised.
         state->is_dialable |= node_id_is_zero(&state->tester) || node_id_equal(&link->node, &state->tester);
-    } else if ((is_requested || is_outdated) && !state->is_awaited) {
+    } else if ((is_requested || is_outdated(net)) && !state->is_awaited) {
         state->is_dialable = false;
         state->tester = link->node;
     }
@@ -131,6 +146,7 @@ void reachability_tick(struct net *net)
 {
     if (fleet_is_out(net->fleet))
         return;
+    doubt_kept_links(net);
     request_test(net);
     if (net->fleet->is_outbound_only)
         keep_home_relays(net);
