@@ -100,6 +100,8 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     node->clock_error_ms = alive->clock_error_ms;
     node->confined = alive->confined;
     node->storage = alive->storage;
+    node->stall = alive->stall;
+    node->features = alive->features;
     memcpy(node->version, alive->version, sizeof node->version);
     memcpy(node->zone_data, alive->zone_data, sizeof node->zone_data);
     node->zones = alive->zones;

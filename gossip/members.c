@@ -171,6 +171,7 @@ static uint64_t node_digest(const struct members_node *node)
     hasher_start(&hasher, "katydid-member-1");
     hasher_add(&hasher, node->id.b, sizeof node->id.b);
     hasher_add_u64(&hasher, node->generation);
+    hasher_add_u64(&hasher, node->stall);
     hasher_add_u64(&hasher, (uint64_t)node->clock_error_ms << 2 | (uint64_t)node->accepts_work << 1 |
                                 (uint64_t)node->clock_trusted);
     hasher_add_u64(&hasher, node->zones.knows_none);

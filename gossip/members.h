@@ -70,7 +70,9 @@ struct members_node {
     uint32_t clock_error_ms; // error bound of the member's clock, or 0 if unknown
     enum member_confined confined;
     enum member_storage storage;
+    enum member_stall stall;
     char version[NAME_SIZE];
+    struct features features;
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown
     struct member_zones zones;
     // Address of a second machine that has the member's key and stays passive; ip_size is 0 if there is none

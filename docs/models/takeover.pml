@@ -5,18 +5,20 @@
 
    The protocol as built has all of these flags. Leaving one out gives a mutant that must fail:
      ORDERED_EPOCHS      epochs are (number, node) and totally ordered
-     WAIT_FOR_ALL        a takeover waits for every live replica, without a timeout
+     WAIT_FOR_ALL        a takeover waits for every replica that it has not given up as dead or overdue
      RELEASE_ATTEMPTS    replying to a takeover abandons every attempt that has not started
-     RETAKE_ON_RETURN    an owner repeats the takeover when a node comes back
+     ASK_ON_RETURN       an owner sends its takeover request to a node that comes back, and remains the owner meanwhile
      CURSOR_WITH_CLAIMS  a cursor is accepted only with the claims that it covers
    REMOTE_EXECUTOR lets the owner choose another node as executor.
 
-   Fault budgets: LOSSES, CRASHES, SUSPICIONS (false ones), PARTITIONS, DRAINS. Bounds: DUE_TIMES, EPOCH_MAX.
+   Fault budgets: LOSSES, CRASHES, SUSPICIONS (false ones), TIMEOUTS, PARTITIONS, DRAINS. Bounds: DUE_TIMES, EPOCH_MAX.
+   A timeout makes a live replica overdue. A stall changes the ranking like a drain, and is not modelled separately.
 
    Properties:
      CHECK_ONCE                a due time starts at most once
      CHECK_ONCE_PER_CRASH      a due time starts again only if its earlier executor crashed
-     CHECK_NO_KNOWN_DUPLICATE  no node starts a due time that it knows a live node has started
+     CHECK_NO_KNOWN_DUPLICATE  no node starts a due time that it knows a live node has started, once all live nodes
+                               have replied to its takeover
      CHECK_CONVERGED           when nothing more can happen, all live nodes agree and every due time has an outcome */
 #ifndef DUE_TIMES
 #define DUE_TIMES 2
@@ -29,6 +31,9 @@
 #endif
 #ifndef SUSPICIONS
 #define SUSPICIONS 0
+#endif
+#ifndef TIMEOUTS
+#define TIMEOUTS 0
 #endif
 #ifndef PARTITIONS
 #define PARTITIONS 0
@@ -67,11 +72,11 @@
 
 /* Global state and the remaining fault budgets. */
 byte up=7, now=0, partition=0, restarted=0, stays_down=0, draining=0;
-byte losses=LOSSES, crashes=CRASHES, suspicions=SUSPICIONS, partitions=PARTITIONS, drains=DRAINS;
+byte losses=LOSSES, crashes=CRASHES, suspicions=SUSPICIONS, partitions=PARTITIONS, drains=DRAINS, timeouts=TIMEOUTS;
 
 /* Per node. role: 0 not owner, 1 taking over, 2 owner. */
 byte view[3]=7, seen_draining[3]=0, seen_restarted[3]=0, role[3]=0, own_epoch[3]=0, promised[3]=0, owner_epoch[3]=0, answered[3]=0, cursor[3]=0;
-byte own_claims[3]=0, dispatched[3]=0, running[3]=0;
+byte overdue[3]=0, own_claims[3]=0, dispatched[3]=0, running[3]=0;
 int ledger[6];
 
 /* Messages in flight. */
@@ -123,17 +128,18 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
 /* The first-ranked node starts a takeover with a new epoch. */
 #define TAKEOVER(n) :: d_step{ (up&BIT(n)) && role[n]==0 && RANKS_FIRST(n) && (promised[n]>>2)<EPOCH_MAX -> \
     printf("TAKEOVER %d now=%d\n",n,now); promised[n]=NEXT_EPOCH(promised[n],n); claimed[n]=0; reported[n]=0; \
-    own_epoch[n]=promised[n]; role[n]=1; answered[n]=BIT(n); CLEAR_REPLY(n,0) CLEAR_REPLY(n,1) CLEAR_REPLY(n,2) }
+    own_epoch[n]=promised[n]; role[n]=1; overdue[n]=0; answered[n]=BIT(n); CLEAR_REPLY(n,0) CLEAR_REPLY(n,1) CLEAR_REPLY(n,2) }
 
 /* Replica k refuses a lower epoch, or promises this one and sends its state. */
-#define REPLY(n,k) :: d_step{ role[n]==1 && CONNECTED(n,k) && !(answered[n]&BIT(k)) && \
+#define REPLY(n,k) :: d_step{ role[n]>0 && CONNECTED(n,k) && !(answered[n]&BIT(k)) && \
     reply_epoch[(n)*3+(k)]==0 -> printf("REPLY %d %d now=%d\n",n,k,now); \
    if :: promised[k]>own_epoch[n] -> promised[n]=promised[k]; role[n]=0; answered[n]=0 \
-      :: else -> promised[k]=own_epoch[n]; depose(k); RELX(k) SEENX(k,n) reply_epoch[(n)*3+(k)]=own_epoch[n]; \
+      :: else -> if :: promised[k]<own_epoch[n] -> RELX(k) skip :: else fi; promised[k]=own_epoch[n]; depose(k); \
+    SEENX(k,n) reply_epoch[(n)*3+(k)]=own_epoch[n]; \
     reply_cursor[(n)*3+(k)]=cursor[k]; reply_owner[(n)*3+(k)]=owner_epoch[k]; \
          reply_ledger[((n)*3+(k))*2]=LEDGER(k,0); reply_ledger[((n)*3+(k))*2+1]=LEDGER(k,1); SNAPG(n,k) fi }
 #define SEENX(k,n) if :: !(view[k]&BIT(n)) -> view[k]=view[k]|BIT(n); note_restart(k,n); \
-    RETAKE(k) check_rank(k) :: else fi;
+    ASK(k,n) check_rank(k) :: else fi;
 #ifdef RELEASE_ATTEMPTS
 #define RELX(k) RELEASE_ALL(k)
 #else
@@ -156,18 +162,22 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
 #define RELU(n,k)
 #endif
 
-/* The candidate merges a reply. */
+/* The candidate merges a reply. An owner that learns from a late one that a due time which it has claimed was started
+   elsewhere takes the job over again. */
+#define OVERTAKEN(n,d) ((own_claims[n]&(~running[n])&(3<<((d)*2))) && \
+    ((reported[n]&(63<<((d)*6))) || (LEDGER(n,d)&ENDED_BITS)))
 #define RECEIVE_REPLY(n,k) :: d_step{ reply_epoch[(n)*3+(k)]!=0 && (up&BIT(n)) && SAME_SIDE(n,k) -> \
     printf("RECEIVE_REPLY %d %d now=%d\n",n,k,now); \
-   if :: role[n]==1 && own_epoch[n]==reply_epoch[(n)*3+(k)] -> answered[n]=answered[n]|BIT(k); \
+   if :: role[n]>0 && own_epoch[n]==reply_epoch[(n)*3+(k)] -> answered[n]=answered[n]|BIT(k); \
     LEDGER(n,0)=LEDGER(n,0)|reply_ledger[((n)*3+(k))*2]; LEDGER(n,1)=LEDGER(n,1)|reply_ledger[((n)*3+(k))*2+1]; \
       RELU(n,k) raise(cursor[n],reply_cursor[(n)*3+(k)]); raise(owner_epoch[n],reply_owner[(n)*3+(k)]); \
-    MRGG(n,k) :: else fi; CLEAR_REPLY(n,k) }
+    MRGG(n,k) if :: role[n]==2 && (OVERTAKEN(n,0) || OVERTAKEN(n,1)) -> role[n]=0; answered[n]=0 :: else fi \
+      :: else fi; CLEAR_REPLY(n,k) }
 #define LOSE_REPLY(n,k) :: d_step{ reply_epoch[(n)*3+(k)]!=0 && (losses>0 || !SAME_SIDE(n,k) || !(up&BIT(n))) -> \
     printf("LOSE_REPLY %d %d now=%d\n",n,k,now); if :: SAME_SIDE(n,k) && (up&BIT(n)) -> losses-- :: else fi; \
     CLEAR_REPLY(n,k) }
 #ifdef WAIT_FOR_ALL
-#define ALL_REPLIED(n) ((view[n]&(~answered[n]))==0)
+#define ALL_REPLIED(n) ((view[n]&(~answered[n])&(~overdue[n]))==0)
 #else
 #define ALL_REPLIED(n) (owner_epoch[n]==0 || (answered[n]&BIT(owner_epoch[n]&3)) || !(view[n]&BIT(owner_epoch[n]&3)))
 #endif
@@ -179,7 +189,7 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
 
 /* The takeover is complete. */
 #define BECOME_OWNER(n) :: d_step{ role[n]==1 && (up&BIT(n)) && ALL_REPLIED(n) -> \
-    printf("BECOME_OWNER %d now=%d\n",n,now); role[n]=2; answered[n]=0; \
+    printf("BECOME_OWNER %d now=%d\n",n,now); role[n]=2; answered[n]=(answered[n]|(~overdue[n]))&7; \
     owner_epoch[n]=((own_epoch[n]>>2)<<2)|(n); \
     YIELD_CLAIM(n,0,0) YIELD_CLAIM(n,0,1) YIELD_CLAIM(n,1,0) YIELD_CLAIM(n,1,1) }
 #define ACTIVE(n) (role[n]==2 && own_epoch[n]==promised[n])
@@ -264,7 +274,7 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
 #endif
 #define VM(n) ((view[n]&1)*3 + ((view[n]>>1)&1)*12 + ((view[n]>>2)&1)*48)
 #ifdef CHECK_NO_KNOWN_DUPLICATE
-#define CCHK(n,d,k) assert((known_starts[(n)*2+(d)]&(~crashed_runs[d])&VM(n))==0); \
+#define CCHK(n,d,k) assert((view[n]&(~answered[n])) || (known_starts[(n)*2+(d)]&(~crashed_runs[d])&VM(n))==0); \
     known_starts[(n)*2+(d)]=known_starts[(n)*2+(d)]|(1<<((n)*2+(k)));
 #else
 #define CCHK(n,d,k)
@@ -314,13 +324,15 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
     printf("DEAD %d %d now=%d\n",n,m,now); view[n]=view[n]&(~BIT(m)) }
 #define SUSPECT_FALSELY(n,m) :: d_step{ suspicions>0 && CONNECTED(n,m) && (view[n]&BIT(m)) -> \
     printf("SUSPECT_FALSELY %d %d now=%d\n",n,m,now); suspicions--; view[n]=view[n]&(~BIT(m)) }
-#ifdef RETAKE_ON_RETURN
-#define RETAKE(n) if :: role[n]>0 -> role[n]=0; answered[n]=0 :: else fi;
+#define TIME_OUT(n,m) :: d_step{ timeouts>0 && role[n]==1 && (view[n]&(~answered[n])&BIT(m)) -> \
+    printf("TIME_OUT %d %d now=%d\n",n,m,now); timeouts--; overdue[n]=overdue[n]|BIT(m) }
+#ifdef ASK_ON_RETURN
+#define ASK(n,m) answered[n]=answered[n]&(~BIT(m)); CLEAR_REPLY(n,m)
 #else
-#define RETAKE(n)
+#define ASK(n,m)
 #endif
 #define ALIVE(n,m) :: d_step{ CONNECTED(n,m) && !(view[n]&BIT(m)) -> printf("ALIVE %d %d now=%d\n",n,m,now); \
-    view[n]=view[n]|BIT(m); RETAKE(n) check_rank(n); note_restart(n,m); GMV(n,m) }
+    view[n]=view[n]|BIT(m); ASK(n,m) check_rank(n); note_restart(n,m); GMV(n,m) }
 #define SEE_RESTART(n,m) :: d_step{ CONNECTED(n,m) && (view[n]&BIT(m)) && (restarted&BIT(m)) && \
     !(seen_restarted[n]&BIT(m)) -> printf("SEE_RESTART %d %d now=%d\n",n,m,now); note_restart(n,m); GMV(n,m) }
 #define TOGGLE_DRAIN(m) :: d_step{ drains>0 && (up&BIT(m)) -> printf("TOGGLE_DRAIN %d now=%d\n",m,now); drains--; \
@@ -364,6 +376,9 @@ end: do
 #endif
 #if CRASHES>0 || PARTITIONS>0
  EACH_PAIR(DEAD)
+#endif
+#if TIMEOUTS>0
+ EACH_PAIR(TIME_OUT)
 #endif
 #if SUSPICIONS>0
  EACH_PAIR(SUSPECT_FALSELY)

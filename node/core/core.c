@@ -13,6 +13,7 @@
 #include "node/core/handlers/membership_change.h"
 #include "node/core/handlers/peer_input.h"
 #include "node/core/handlers/query_router.h"
+#include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/event_log.h"
@@ -67,6 +68,7 @@ static void boot(struct core *core, const struct event_boot *boot)
         self->resources[i] = boot->capacity.items[i];
     dispatch_init(&core->schedule, boot->discipline);
     self->confined = boot->confined;
+    self->features = features_of_build();
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);
     snprintf(self->version, sizeof self->version, "%s", boot->version);
     random_init(&core->self.random, boot->seed);
@@ -165,6 +167,7 @@ static void run_frame(struct core *core, const struct frame *frame)
     struct frame corrected = *frame;
     corrected.started_ms = corrected_ms(core, frame->started_ms);
     corrected.ended_ms = corrected_ms(core, frame->ended_ms);
+    stall_detection_on_frame(core, frame);
     run_events_frame(&core->schedule, &corrected);
 }
 
@@ -426,6 +429,7 @@ void core_step(struct core *core, const struct event *event)
     clock_advance(&core->ingest, event->wall_ms);
     if (core->self.is_booted)
         fleet_advance(core, event->gap_ms);
+    stall_detection_on_gap(core, event->gap_ms);
     if (core->self.is_ready && event->gap_ms > CORE_GAP_MS)
         handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);

@@ -6,6 +6,7 @@
 
 #include "node/core/api/api.h"
 #include "node/core/groups/concurrency_groups.h"
+#include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
@@ -32,6 +33,7 @@ struct core {
     struct takeovers takeovers;
     struct ingest ingest;
     struct api api;
+    struct stall_detection stall_detection;
 
     // Owned; the runner's messages about runs that arrived before the database was loaded
     struct frame *early;

@@ -73,6 +73,7 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_MEMBERS:
     case MESSAGE_MEMBERS_WANT:
     case MESSAGE_CLONE:
+    case MESSAGE_ECHO:
         return METRICS_MEMBERSHIP;
     case MESSAGE_RECORDS:
     case MESSAGE_WANT:

@@ -62,6 +62,7 @@ enum message_type {
     // fingerprint of each member record that the sender already has.
     MESSAGE_MEMBERS_WANT,
     MESSAGE_PATH, // checks a link, or whether a node can be dialled. Body: u8 (enum message_path_kind)
+    MESSAGE_ECHO, // tests whether links work at all. Body: u8 (1 for a request, 0 for a reply).
     // This and the following types are queries (struct message_query). The receiver answers the first six
     // from its database (enum effect_query_kind).
     MESSAGE_QUERY_RUNS,

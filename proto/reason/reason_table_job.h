@@ -66,6 +66,7 @@
     ROW(NODE_NOT_SEEN, OTHER, "{node} has not been seen yet") \
     ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone") \
     ROW(NODE_UNAVAILABLE, OTHER, "{node} is not accepting work") \
+    ROW(NODE_STALLED, OTHER, "{node} is stalled: {cause:reason}") \
     ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
     ROW(NODE_CLOCK_UNTRUSTED, OTHER, "the clock on {node} is not trusted") \
     ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \

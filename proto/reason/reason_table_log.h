@@ -21,6 +21,13 @@
     ROW(LOG_UNDRAINED, OTHER, "no longer drained; accepts work again") \
     ROW(LOG_RUNNER_FAILED, OTHER, "the runner cannot start jobs") \
     ROW(LOG_RUNNER_RECOVERED, OTHER, "the runner can start jobs again") \
+    ROW(LOG_STALLED, OTHER, "stalled: {cause:reason}; leaving its jobs to other nodes") \
+    ROW(LOG_STALL_ENDED, OTHER, "no longer stalled; taking its jobs back") \
+    ROW(STALL_STARVED, OTHER, "it gets too little CPU time or memory") \
+    ROW(STALL_RUNNER, OTHER, "its runner does not start runs") \
+    ROW(STALL_DISK, OTHER, "its disk writes do not complete") \
+    ROW(STALL_NO_LINKS, OTHER, "it has no TCP connection to any node") \
+    ROW(STALL_RECOVERING, OTHER, "it recovered only recently") \
     ROW(LOG_DISK_FULL, OTHER, "the disk is full: new job definitions are rejected") \
     ROW(LOG_DISK_FAILED, OTHER, "disk writes are failing: this node schedules no runs") \
     ROW(LOG_DISK_RECOVERED, OTHER, "the disk has free space again") \
@@ -45,6 +52,8 @@
         "reacquired the job after a node came back (epoch {epoch:number}, nodes asked: {asked:number})") \
     ROW(LOG_REACQUIRED_AFTER_RECORDS, OTHER, \
         "reacquired the job after new records arrived (epoch {epoch:number}, nodes asked: {asked:number})") \
+    ROW(LOG_TAKEOVER_UNANSWERED, OTHER, \
+        "stopped waiting for {node}, which has not answered the takeover for {silent:duration}") \
     ROW(LOG_CAUGHT_UP, OTHER, "caught up on due times that passed while no node was online: {count:number}") \
     ROW(LOG_TRIGGERED, OTHER, "triggered by {cause:reason}") \
     ROW(LOG_MANUAL_RUN, OTHER, \
@@ -59,6 +68,7 @@
         "not triggered: the outcome of upstream job {upstream:job} was {outcome}") \
     ROW(LOG_CONDITION_WAIT, OTHER, "waiting up to {limit:duration} for a condition: {condition:reason}") \
     ROW(LOG_OFFLOADED, OTHER, "dispatched to {node}, which has free capacity") \
+    ROW(LOG_CLAIM_UNCONFIRMED, OTHER, "stopped waiting for the replica {node} to store the claim") \
     ROW(LOG_RUNNER_DENIED, OTHER, "denied by the runner (rule {rule:number}): {cause:reason}") \
     ROW(LOG_ADOPTED, OTHER, "adopted the run, which was still in progress") \
     ROW(LOG_EXECUTOR_DIED, OTHER, "{node} died after claiming attempt {attempt:number}") \
@@ -127,8 +137,10 @@
     ROW(FINDING_NODE_CLOCK_UNTRUSTED, OTHER, \
         "node {node} is degraded: its clock is not trusted|; run `katydid status` there") \
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
-        "node {node} does not answer takeover requests, so some jobs cannot run; restart its agent, or " \
-        "run `katydid expel {node}`") \
+        "node {node} does not answer takeover requests, so some runs may be duplicated; run " \
+        "`katydid doctor` there, or `katydid expel {node}`") \
+    ROW(FINDING_NODE_STALLED, OTHER, \
+        "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \
         "node {node} was cloned: the clone at {address} runs no jobs until you run `katydid join --anew " \
         "-` there, with a token from `katydid invite`") \

@@ -5,6 +5,7 @@
 #include "proto/base/text.h"
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
+#include "proto/record/features.h"
 
 _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -278,11 +279,8 @@ static struct hash definition_hash(const char *tag, const struct definition *def
 
 const char *definition_find_unmet_need(const struct definition *definition)
 {
-#ifdef KATYDID_TESTING
-    if (definition->need_count && strcmp(definition->needs[0], "test-feature") == 0)
-        return definition->need_count > 1 ? definition->needs[1] : NULL;
-#endif
-    return definition->need_count ? definition->needs[0] : NULL;
+    const struct features features = features_of_build();
+    return features_find_missing(&features, definition);
 }
 
 uint32_t definition_parallel_count(const struct definition *definition)

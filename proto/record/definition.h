@@ -215,9 +215,7 @@ int definition_decode(struct bytes body, struct arena *arena, struct definition 
 void definition_encode(const struct definition *definition, struct buffer *out);
 
 // Returns a feature that the definition lists in `needs` and that this version of katydid lacks, or NULL.
-// Decoders skip unknown fields, so a later version lists a feature there if ignoring it would run the job
-// incorrectly. This version lists no features and supports none, except that KATYDID_TESTING builds accept
-// `test-feature` as the first entry.
+// See features.h.
 const char *definition_find_unmet_need(const struct definition *definition);
 // Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);

@@ -67,6 +67,11 @@ static void member_read_alive(struct codec *codec, void *out)
         alive->zones.unknown[i] = in->unknown_zones[i];
         codec_check(codec, in->unknown_zones[i] != 0);
     }
+    codec_check(codec, in->n_features <= COUNT_OF(alive->features.tags));
+    for (size_t i = 0; i < in->n_features && !codec->failed; i++) {
+        alive->features.tags[i] = in->features[i];
+        codec_check(codec, in->features[i] != 0);
+    }
 }
 
 static void member_write_alive(const void *in, struct arena *scratch, void *message)
@@ -79,6 +84,9 @@ static void member_write_alive(const void *in, struct arena *scratch, void *mess
     while (out->n_unknown_zones < COUNT_OF(alive->zones.unknown) &&
            alive->zones.unknown[out->n_unknown_zones])
         out->n_unknown_zones++;
+    out->features = (uint32_t *)(uintptr_t)alive->features.tags;
+    while (out->n_features < COUNT_OF(alive->features.tags) && alive->features.tags[out->n_features])
+        out->n_features++;
     if (!alive->clone.ip_size)
         out->copy = NULL;
 }
@@ -106,6 +114,7 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_NUMBER(19, struct member_alive, storage, 0, MEMBER_STORAGE_FAILED),
     CODEC_ANY(20, struct member_alive, clock_synced),
     RESOURCES_ROW(21, struct member_alive, capacity),
+    CODEC_NUMBER(22, struct member_alive, stall, 0, MEMBER_STALL_NO_LINKS),
     CODEC_ANY(25, struct member_alive, is_outbound_only),
 };
 static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),

@@ -8,6 +8,7 @@
 
 #include "proto/base/address.h"
 #include "proto/record/authority_records.h"
+#include "proto/record/features.h"
 #include "proto/record/resources.h"
 
 enum {
@@ -20,6 +21,15 @@ enum {
 };
 
 enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
+// Why a node that answers probes cannot do its work (node/core/membership/stall.h)
+enum member_stall {
+    MEMBER_STALL_NONE,
+    MEMBER_STALL_RECOVERING, // the symptom has gone, but only recently
+    MEMBER_STALL_STARVED,
+    MEMBER_STALL_RUNNER,
+    MEMBER_STALL_DISK,
+    MEMBER_STALL_NO_LINKS,
+};
 enum member_confined { MEMBER_CONFINED_NO, MEMBER_CONFINED_PARTLY, MEMBER_CONFINED_FULL };
 
 // Lists the time zones that jobs use but for which a node has no usable data; any that do not fit in the
@@ -51,7 +61,9 @@ struct member_alive {
     struct hash authority_head;
     enum member_confined confined;
     enum member_storage storage;
+    enum member_stall stall;
     char version[NAME_SIZE];
+    struct features features;
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown
     struct member_zones zones;
     // How long this process has been acting as the node; if two machines share the node's key, the one with

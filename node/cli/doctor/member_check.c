@@ -294,7 +294,7 @@ static void check_versions(struct doctor_context *doctor)
     }
     if (other) {
         report_add(&doctor->report, &finding,
-                   "versions differ: %s here, %s on %s%s; older nodes reject jobs that use newer features",
+                   "versions differ: %s here, %s on %s%s; older nodes run no jobs that use newer features",
                    own, other->version, other->name,
                    count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
         report_command(&doctor->report, "katydid members");

@@ -43,7 +43,7 @@ static void advise_problem(struct doctor_context *doctor, const struct job_facts
         REASON_NODE_CLOCK_UNTRUSTED, REASON_NODE_CLOCK_ERROR_UNKNOWN,
         REASON_NODE_CLOCK_FAR_OFF,   REASON_NODE_CLOCK_IMPRECISE,
         REASON_FEATURE_UNSUPPORTED,  REASON_ZONE_LOADING,
-        REASON_ZONE_INVALID};
+        REASON_ZONE_INVALID,         REASON_OWNER_TOO_OLD};
     const char *problem = facts->problem;
     if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&doctor->report, "katydid resume %s", facts->name);

@@ -11,7 +11,6 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/ownership/takeover.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "proto/base/address.h"
@@ -242,18 +241,29 @@ static void find_degraded(const struct api *api, struct found *found)
     }
 }
 
-// Reports nodes that are online but do not answer our request to take over a job. The request has no timeout,
-// so the job waits until the node answers or is declared dead.
+static void find_stalled(const struct api *api, struct found *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct node_id *id = &members->nodes[i]->id;
+        if (stall_of(api->fleet, id) && members_is_live(members->nodes[i]))
+            add_problem(found, about_node(api, id),
+                        reason_make(REASON_FINDING_NODE_STALLED, fleet_node_name(api->fleet, id),
+                                    stall_explain(stall_of(api->fleet, id)).packed));
+    }
+}
+
+// Reports nodes that are online but have not answered our request to take over a job in time.
 static void find_silent(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        for (size_t k = 0; job->ownership.role == OWNER_STATE_TAKING && k < job->takeover.peer_count; k++) {
-            const char *name = fleet_node_name(api->fleet, &job->takeover.peers[k].id);
-            if (job->takeover.peers[k].answered || job->takeover.peers[k].tries < TAKEOVER_SILENT_TRIES)
-                continue;
-            add_problem(found, about(CONTROL_OF_NODE, name),
-                        reason_make(REASON_FINDING_TAKEOVER_BLOCKED, name));
+        for (size_t k = 0; k < job->takeover.peer_count; k++) {
+            const struct job_takeover_peer *peer = &job->takeover.peers[k];
+            if (peer->is_overdue && !peer->answered && !fleet_is_offline(api->fleet, &peer->id))
+                add_problem(
+                    found, about_node(api, &peer->id),
+                    reason_make(REASON_FINDING_TAKEOVER_BLOCKED, fleet_node_name(api->fleet, &peer->id)));
         }
     }
 }
@@ -314,6 +324,27 @@ static void find_job_problems(const struct api *api, uint64_t since_ms, struct f
     }
 }
 
+// Reports the nodes that a job for all nodes leaves out because they lack a feature. Other jobs simply run
+// elsewhere, or have no eligible node.
+static void find_missing_features(const struct api *api, struct found *found)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        bool is_for_all = job->spec.is_per_node || job->spec.fanout_kind == SPREAD_ROLLING;
+        if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem)
+            continue;
+        const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+        for (const struct directory_node *node = NULL;
+             reach.definition && (node = directory_next(&api->self->directory, node));) {
+            const char *feature = jobs_find_missing_feature(api->fleet, reach.definition, &node->id);
+            if (feature && fleet_is_counted(api->fleet, &node->id) && jobs_selects(&reach, node))
+                add_problem(found, about_job(job),
+                            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
+                                        reason_make(REASON_OWNER_TOO_OLD, feature, node->name).packed));
+        }
+    }
+}
+
 static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
@@ -350,6 +381,7 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
     find_waiting(api, &found);
     find_dead(api, &found);
     find_degraded(api, &found);
+    find_stalled(api, &found);
     find_silent(api, &found);
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
@@ -360,5 +392,6 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
     // Job problems come last, because there may be thousands and they would crowd out the others.
     find_failures(api, since_ms, &found);
     find_job_problems(api, since_ms, &found);
+    find_missing_features(api, &found);
     add_rest(&found);
 }

@@ -53,11 +53,16 @@ static void add_to_view(const struct groups *groups, const struct directory_node
 {
     const struct fleet *fleet = groups->net->fleet;
     bool is_counted = fleet_is_counted(fleet, &node->id);
-    if (!is_counted && fleet_is_offline(fleet, &node->id))
+    bool is_unreachable = !is_self(groups, &node->id) && stall_of(fleet, &node->id) == MEMBER_STALL_NO_LINKS;
+    if (is_unreachable || (!is_counted && fleet_is_offline(fleet, &node->id)))
         return;
     *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
-    if (!is_counted)
+    bool is_stalled = stall_of(fleet, &node->id) != MEMBER_STALL_NONE;
+    if (!is_counted || (is_stalled && view->has_healthy_owner))
         return;
+    if (!is_stalled && !view->has_healthy_owner) // stalled nodes own groups only if there is no other node
+        view->owner_count = 0;
+    view->has_healthy_owner |= !is_stalled;
     struct rendezvous_node *owner = APPEND(view->owners, view->owner_count, view->owner_capacity);
     *owner = (struct rendezvous_node){.id = node->id, .weight = node->weight};
     memcpy(owner->salt, node->salt, sizeof owner->salt);

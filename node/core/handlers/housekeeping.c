@@ -6,6 +6,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
+#include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
@@ -91,6 +92,7 @@ static void start_round(struct core *core)
     link_monitor_tick(&core->net);
     paths_tick(&core->net);
     replication_tick(&core->ledger);
+    stall_detection_tick(core);
     anti_entropy_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);

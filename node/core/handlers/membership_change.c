@@ -163,7 +163,7 @@ static void persist_member(struct core *core, struct peer_state *peer, const str
 }
 
 // Handles a change in a member's state. A node that comes back online may have acknowledged a newer owner for
-// some job, so this node repeats the takeover of all jobs that it owns (rule 6).
+// some job, so it is asked about the jobs that this node owns (rule 6).
 static void member_changed(struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
@@ -181,6 +181,13 @@ static void member_changed(struct core *core, const struct node_id *id)
         peer->could_store = !peer->could_store;
         anti_entropy_changed(&core->ledger, id);
     }
+    if (peer && peer->was_stalled != stall_is_active(&core->fleet, id)) {
+        peer->was_stalled = !peer->was_stalled;
+        if (peer->was_stalled)
+            takeover_on_stall(&core->takeovers, id);
+        else // the peer may have missed records
+            anti_entropy_changed(&core->ledger, id);
+    }
     bool has_restarted = peer && is_counted && peer->seen_generation != member->generation;
     if (has_restarted) { // sync with a member that restarted, even if it was never declared dead
         peer->seen_generation = member->generation;
@@ -195,7 +202,7 @@ static void member_changed(struct core *core, const struct node_id *id)
         fleet_renew(&core->fleet);
     anti_entropy_changed(&core->ledger, id);
     if (is_counted) {
-        takeover_repeat_all(&core->takeovers);
+        takeover_on_return(&core->takeovers, id);
         return;
     }
     links_drop(core, id);

@@ -13,6 +13,7 @@
 #include "node/core/handlers/address_change.h"
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
+#include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/join/join_server.h"
 #include "node/core/ownership/remote_executor.h"
@@ -200,6 +201,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return sync_on_members_want(&core->net, from, body);
     case MESSAGE_DISPATCH:
         return executor_receive(&core->takeovers, from, body);
+    case MESSAGE_ECHO:
+        return stall_detection_on_echo(core, from, body);
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return groups_received(&core->groups, from, (enum message_type)type, body);
@@ -362,6 +365,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
+    stall_on_received(&core->fleet);
     if (type == MESSAGE_PATH)
         return handle_path(core, link, body);
     link->message_ms = core->self.now_ms;

@@ -179,12 +179,13 @@ static void deny_signer(const struct ingest *ingest, struct job *job)
 static void check_runnable(const struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
+    const char *feature = features_find_missing(&ingest->self->features, definition);
     job->spec.is_denied = true;
     job->spec.is_signer_expired = is_grant_invalid(ingest, job);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         deny_signer(ingest, job);
-    else if (definition_find_unmet_need(definition))
-        deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, definition_find_unmet_need(definition)).packed);
+    else if (feature)
+        deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, feature).packed);
     else if (cannot_be_counted(definition))
         deny(job, reason_make(REASON_COUNT_WITHOUT_SCHEDULE).packed);
     else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
@@ -257,7 +258,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.has_circuit_breaker = definition->pause_after != 0;
     job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     job->spec.fanout_kind = (uint8_t)definition->fanout.kind;
-    job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
+    job->spec.runs_anywhere =
+        !definition_chooses_nodes(definition) && !definition->demand.count && !definition->need_count;
     if (is_new_schedule) {
         job->spec.signed_since = definition->since;
         job->spec.since = effective_since(ingest, definition->since);

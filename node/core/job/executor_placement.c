@@ -47,6 +47,7 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
 }
 
 struct candidate { // ranking criteria in order of precedence; lower is better
+    bool is_stalled;
     bool is_suspect;
     uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
     bool is_full;
@@ -62,6 +63,7 @@ struct candidate { // ranking criteria in order of precedence; lower is better
 
 static bool is_better(const struct candidate *a, const struct candidate *b)
 {
+    ORDER(is_stalled);
     ORDER(is_suspect);
     ORDER(failed_attempt);
     ORDER(is_full);
@@ -107,6 +109,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     bool is_preferred = jobs_prefers(choice->reach, node->entry);
     bool is_worth_waiting = is_preferred && !choice->request->is_offload;
     struct candidate candidate = {
+        .is_stalled = node->stall != MEMBER_STALL_NONE,
         .is_suspect =
             !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
                          node_id_is_among(id, choice->request->declined, choice->request->declined_count)),
@@ -124,10 +127,16 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     return candidate;
 }
 
+static bool is_unreachable(const struct jobs *jobs, const struct node_id *id)
+{
+    return stall_of(jobs->fleet, id) == MEMBER_STALL_NO_LINKS;
+}
+
 static bool is_allowed(const struct choice *choice, const struct node_id *id)
 {
     const struct attempts_key *key = choice->request->key;
-    if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !choice->can_dispatch)
+    bool can_dispatch = choice->can_dispatch && !is_unreachable(choice->jobs, id);
+    if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !can_dispatch)
         return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
 }
@@ -136,8 +145,8 @@ static bool qualifies(const struct choice *choice, const struct candidate *candi
 {
     if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->task_count)
         return false;
-    return !choice->request->is_offload ||
-           !(candidate->is_suspect || candidate->is_full || candidate->failed_attempt);
+    return !choice->request->is_offload || !(candidate->is_stalled || candidate->is_suspect ||
+                                             candidate->is_full || candidate->failed_attempt);
 }
 
 static struct hash key_of(const struct job *job, const struct attempts_key *key)
@@ -190,6 +199,12 @@ struct reason placement_explain(const struct jobs *jobs, const struct job *job,
                                                                                     : NULL;
     if (!node)
         return reason_make(REASON_NO_NODE_LEFT);
+    if (fleet_is_counted(jobs->fleet, node) && is_unreachable(jobs, node))
+        return reason_make(REASON_NODE_STALLED, fleet_node_name(jobs->fleet, node),
+                           stall_explain(MEMBER_STALL_NO_LINKS).packed);
+    const char *feature = jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), node);
+    if (feature)
+        return reason_make(REASON_OWNER_TOO_OLD, feature, fleet_node_name(jobs->fleet, node));
     enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE
                             : !fleet_may_own(jobs->fleet, node)  ? REASON_NODE_UNAVAILABLE
                                                                  : REASON_NODE_NOT_ALLOWED;

@@ -215,6 +215,14 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
     return zone_problem ? zone_problem : jobs_warning(job);
 }
 
+bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
+{
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        if (node_id_equal(&job->takeover.peers[i].id, id))
+            return !job->takeover.peers[i].answered;
+    return false;
+}
+
 int64_t jobs_resumed_ms(const struct job *job)
 {
     uint64_t stamp = 0;

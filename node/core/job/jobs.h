@@ -83,7 +83,9 @@ struct job_takeover_peer { // a node that is queried during a takeover
     struct node_id id;
     bool sent;
     bool answered;
-    uint8_t tries; // requests that got no answer
+    bool is_overdue;   // has been silent for too long, so the takeover does not wait for it
+    uint8_t tries;     // requests that got no answer
+    uint64_t asked_ms; // monotonic time of the first request, or of the latest one if the peer is overdue
     // Intermediate epoch number requested from this peer, or 0 if none is needed. A peer accepts only a
     // limited increase, so one that is far behind is raised in steps.
     uint64_t step;
@@ -132,7 +134,7 @@ struct job_spec {
     uint8_t fanout_kind; // enum spread_kind
     bool is_paused;      // paused by an operator
     bool is_per_node;    // `spread: all`: every matching node schedules its own occurrences
-    bool runs_anywhere;  // no node selector and no resource demand
+    bool runs_anywhere;  // no node selector, resource demand or required feature
     bool needs_clock;    // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
@@ -162,7 +164,7 @@ struct job_ranking {
 
 // Progress of this node's takeover of the job. Written by the files behind ownership/takeover.h.
 struct job_takeover {
-    struct job_takeover_peer *peers; // owned; NULL unless a takeover is in progress
+    struct job_takeover_peer *peers; // owned; NULL unless some node has yet to reply
     size_t peer_count, peer_capacity;
     struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
     uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
@@ -172,6 +174,8 @@ struct job_takeover {
     uint8_t repeat_reason;    // enum takeover_repeat: why the owner repeats its takeover
     bool has_unsent;          // a takeover request has yet to be sent to some peer
     bool was_owned_elsewhere; // another node has owned the job since this node last did
+    // At the takeover, fewer nodes were eligible than the job has replicas, so any node may be a replica
+    bool has_few_eligible;
 };
 
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
@@ -275,7 +279,7 @@ struct jobs_reach {
     // that it may not run.
     bool is_beyond_scope;
     struct permission_reach scope;       // the nodes on which the signer may run jobs
-    const struct definition *definition; // NULL unless the job has a node selector or resource demand
+    const struct definition *definition; // NULL if the job runs anywhere (struct job_spec)
     const struct fleet *fleet;
 };
 
@@ -314,7 +318,13 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
 const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
                                                 const struct definition *definition,
                                                 const struct node_id *node);
-// Returns true if the node matches the job's selector, its signer's scope and its resource demand.
+// Returns a feature that the job needs and the node has not announced, or NULL if there is none.
+const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
+                                      const struct node_id *node);
+// Returns true if the node would be eligible for the job if it had all features.
+bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *node);
+// Returns true if the node matches the job's selector, its signer's scope and its resource demand, and has
+// the features that the job needs.
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
@@ -337,6 +347,10 @@ const char *jobs_warning(const struct job *job);
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);
 // Returns the job's problem, or else its warning, for display. A brief wait for a time zone is not reported.
 const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
+
+// Returns true if this node has asked node `id` about the job in a takeover and has had no reply. The state
+// of that node's attempts is then as unknown as if it were dead.
+bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);

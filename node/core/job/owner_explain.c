@@ -99,6 +99,9 @@ static struct reason explain_node(const struct explainer *state, const struct di
     }
     if (!definition_allows_name(state->definition, node->name))
         return reason_make(REASON_NODE_RULED_OUT, node->name);
+    const char *feature = jobs_find_missing_feature(jobs->fleet, state->definition, &node->id);
+    if (feature)
+        return reason_make(REASON_OWNER_TOO_OLD, feature, node->name);
     if (!jobs_runs_on(jobs, state->job, &node->id))
         return reason_make(REASON_NODE_OUT_OF_SCOPE, node->name);
     if (!is_self && fleet_is_offline(jobs->fleet, &node->id))

@@ -31,6 +31,9 @@ enum owner_class {
     CLASS_OWNER,
     CLASS_RETURNING,
     CLASS_BAD_CLOCK,
+    CLASS_RECOVERING,
+    CLASS_STALLED, // a stalled node owns a job only if no other node may (membership/stall.h)
+    CLASS_LAST_ELIGIBLE = CLASS_STALLED,
     CLASS_REPLICA,
     CLASS_NO_ZONE,
     CLASS_NO_DISK
@@ -54,6 +57,8 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
         return CLASS_NO_ZONE;
     if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
         return CLASS_REPLICA;
+    if (node->stall)
+        return node->stall == MEMBER_STALL_RECOVERING ? CLASS_RECOVERING : CLASS_STALLED;
     if (!node->trusts_clock)
         return CLASS_BAD_CLOCK;
     return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
@@ -61,7 +66,7 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
 
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)
 {
-    return class_of(job, reach, node) <= CLASS_BAD_CLOCK;
+    return class_of(job, reach, node) <= CLASS_LAST_ELIGIBLE;
 }
 
 struct candidate {
@@ -121,8 +126,8 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         jobs->self->effort.scores++;
         add_candidate(&first, &candidate);
     }
-    *ret_rank = (struct owner_rank){.count = first.count,
-                                    .none_eligible = !first.count || first.items[0].class > CLASS_BAD_CLOCK};
+    *ret_rank = (struct owner_rank){
+        .count = first.count, .none_eligible = !first.count || first.items[0].class > CLASS_LAST_ELIGIBLE};
     for (size_t i = 0; i < first.count; i++)
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
@@ -155,7 +160,7 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
 
 bool owner_is_another(struct jobs *jobs, const struct job *job)
 {
-    return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_BAD_CLOCK);
+    return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_LAST_ELIGIBLE);
 }
 
 bool owner_is_replica(struct jobs *jobs, const struct job *job)
@@ -168,7 +173,7 @@ bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     jobs->self->effort.scores++;
     return owner_may_run(job, &reach, node) &&
-           (job->spec.is_per_node || !is_outranked(jobs, job, node, 1, CLASS_BAD_CLOCK));
+           (job->spec.is_per_node || !is_outranked(jobs, job, node, 1, CLASS_LAST_ELIGIBLE));
 }
 
 bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)

@@ -53,8 +53,8 @@ bool owner_state_may_start(const struct owner_state *state)
 
 void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch)
 {
-    assert(state->role == OWNER_STATE_NONE && !state->is_executor);
-    assert(ledger_epoch_compare(epoch, &state->promised) >= 0);
+    const int order = ledger_epoch_compare(epoch, &state->promised);
+    assert(state->role == OWNER_STATE_NONE && order >= 0 && (!state->is_executor || order == 0));
     state->promised = *epoch;
 }
 

@@ -37,6 +37,7 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
                                      .zones = member ? &member->zones : &jobs->self->zones.announced,
                                      .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
                                      .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
+                                     .stall = stall_of(jobs->fleet, &entry->id),
                                      .takes_work = fleet_may_own(jobs->fleet, &entry->id),
                                      .can_store = fleet_can_store(jobs->fleet, &entry->id),
                                      .is_returning = until_ms > 0};
@@ -56,6 +57,9 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
                                (uint64_t)(!is_counted && fleet_is_offline(jobs->fleet, &member->id)));
     // This time changes whenever the member comes back, so even a very short absence changes the hash
     hasher_add_u64(hasher, member->confirmed_ms);
+    hasher_add_u64(hasher, member->stall);
+    for (size_t i = 0; i < COUNT_OF(member->features.tags) && member->features.tags[i]; i++)
+        hasher_add_u64(hasher, member->features.tags[i]);
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
     for (size_t i = 0; i < member->capacity.count; i++) {
@@ -88,6 +92,7 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
                                        .directory = jobs->self->directory.generation,
                                        .returned_ms = jobs->fleet->returned_ms,
                                        .clock_error_ms = clock_error_ms(jobs->self),
+                                       .stall = jobs->fleet->stall.state,
                                        .takes_work = fleet_takes_work(jobs->fleet),
                                        .trusts_clock = clock_is_trusted(jobs->self),
                                        .can_store = fleet_can_store(jobs->fleet, &jobs->self->id)};

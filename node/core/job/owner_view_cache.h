@@ -8,6 +8,7 @@
 
 #include "gossip/rendezvous.h"
 #include "proto/base/ids.h"
+#include "proto/record/member_records.h"
 
 struct jobs;
 
@@ -17,6 +18,7 @@ struct owner_view_node {
     struct rendezvous_node rank;
     const struct member_zones *zones; // the time zones that the node lacks
     uint32_t clock_error_ms;
+    enum member_stall stall;
     bool trusts_clock;
     bool takes_work;
     bool can_store;    // the node's disk has not failed
@@ -31,7 +33,7 @@ struct owner_view {
     // Cache key: the view is rebuilt when any of these inputs changes.
     struct owner_view_key {
         uint64_t now_ms, members, directory, returned_ms, clock_error_ms;
-        uint64_t takes_work, trusts_clock, can_store;
+        uint64_t takes_work, trusts_clock, can_store, stall;
     } key;
 };
 

@@ -1,4 +1,4 @@
-// placement_constraints.c - decides which nodes may run a job: scope, labels, names and resources.
+// placement_constraints.c - decides which nodes may run a job: scope, labels, names, resources and features.
 #include "node/core/job/jobs.h"
 
 #include "crdt/authority_log.h"
@@ -15,6 +15,13 @@ jobs_find_shortage(const struct fleet *fleet, const struct definition *definitio
 {
     const struct resources *capacity = definition->demand.count ? fleet_capacity(fleet, node) : NULL;
     return capacity ? resources_find_shortage(capacity, &definition->demand) : NULL;
+}
+
+const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
+                                      const struct node_id *node)
+{
+    const struct features *features = definition->need_count ? fleet_features(fleet, node) : NULL;
+    return features ? features_find_missing(features, definition) : NULL;
 }
 
 // Computes the constraints on which nodes may run the job. A job whose signer is revoked still matches nodes:
@@ -34,7 +41,7 @@ struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
     return reach;
 }
 
-bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)
+bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *node)
 {
     const struct definition *definition = reach->definition;
     if (node->is_revoked || reach->is_nowhere ||
@@ -47,6 +54,12 @@ bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *n
         jobs_find_shortage(reach->fleet, definition, &node->id))
         return false;
     return definition_allows_name(definition, node->name) && !(definition->node[0] && node->has_lost_name);
+}
+
+bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)
+{
+    return jobs_selects(reach, node) &&
+           !(reach->definition && jobs_find_missing_feature(reach->fleet, reach->definition, &node->id));
 }
 
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node)

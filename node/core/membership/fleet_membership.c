@@ -34,6 +34,8 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .authority_head = head.id.hash,
                                  .confined = fleet->self->confined,
                                  .storage = (enum member_storage)fleet->self->storage,
+                                 .stall = fleet->stall.state,
+                                 .features = fleet->self->features,
                                  .active_ms = fleet->self->now_ms - fleet->clone.active_ms};
     if (fleet->clone.seen_ms)
         alive.clone = fleet->clone.address;

@@ -10,6 +10,7 @@
 #include "gossip/rumor_queue.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/effect.h"
+#include "node/core/membership/stall.h"
 #include "proto/base/address.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
@@ -32,6 +33,7 @@ enum {
 struct fleet {
     struct self *self;
     struct clone clone;
+    struct stall stall;
     struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
     struct buffer *stored; // owned; membership records from disk, held until gossip starts
     size_t stored_count, stored_capacity;
@@ -102,6 +104,8 @@ bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uin
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
 // Returns the resources that the node last advertised, or NULL if it has advertised none.
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
+// Returns the features that the node last announced, or NULL if it has announced nothing yet.
+const struct features *fleet_features(const struct fleet *fleet, const struct node_id *id);
 // Returns the node's free run slots. Exact for this node; for a peer it is a hint from its last ping.
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
 // Returns a peer's generation, which increases each time its agent starts, or 0 if unknown

@@ -126,6 +126,14 @@ bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint3
     return member && member_knows_zone(&member->zones, tag);
 }
 
+const struct features *fleet_features(const struct fleet *fleet, const struct node_id *id)
+{
+    if (node_id_equal(id, &fleet->self->id))
+        return &fleet->self->features;
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return member && member->has_instance ? &member->features : NULL;
+}
+
 void fleet_send_failed(struct fleet *fleet, const struct address *to)
 {
     const struct members *members = gossip_members(fleet->gossip);

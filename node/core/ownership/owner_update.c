@@ -60,7 +60,7 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
     uint64_t until_ms = takeovers->fleet->returned_ms + fleet_returning_ms(takeovers->fleet);
     if (node_id_is_zero(current) || node_id_equal(current, &takeovers->self->id) ||
         takeovers->self->now_ms >= until_ms || !fleet_is_counted(takeovers->fleet, current) ||
-        !fleet_may_own(takeovers->fleet, current))
+        !fleet_may_own(takeovers->fleet, current) || stall_of(takeovers->fleet, current))
         return false;
     takeovers->fleet->recheck_ms = MIN_OF(takeovers->fleet->recheck_ms, until_ms);
     return true;
@@ -71,10 +71,19 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
 // and may not own jobs yet (job/owner_view_cache.c).
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
-    if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
+    if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet) ||
+        takeovers->fleet->stall.state)
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
     return member && takeovers->self->now_ms < member->confirmed_ms + fleet_returning_ms(takeovers->fleet);
+}
+
+// Returns true if this node must let go of a job for which it no longer ranks first. An owner normally keeps
+// the job until the takeover request arrives, but without links it never will.
+static bool must_yield(const struct takeovers *takeovers, const struct job *job)
+{
+    return job->ownership.role == OWNER_STATE_TAKING ||
+           (job->ownership.role == OWNER_STATE_OWNER && takeovers->fleet->stall.has_no_links);
 }
 
 // Recomputes the job's owner, and starts or abandons a takeover accordingly.
@@ -100,7 +109,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (is_first && job->ownership.role == OWNER_STATE_NONE && !job->takeover.retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
-    else if (!is_first && job->ownership.role == OWNER_STATE_TAKING)
+    else if (!is_first && must_yield(takeovers, job))
         takeover_drop(takeovers, job);
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)

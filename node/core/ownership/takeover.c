@@ -65,7 +65,7 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
 static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
                                                  uint64_t epoch_number)
 {
-    assert(job->ownership.role == OWNER_STATE_TAKING);
+    assert(job->ownership.role != OWNER_STATE_NONE);
     struct message_takeover_job request = {
         .incarnation = job->incarnation, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
     snprintf(request.job, sizeof request.job, "%s", job->name);
@@ -94,9 +94,18 @@ bool takeover_is_queried(const struct job *job, const struct node_id *id)
     return find_peer(job, id) != NULL;
 }
 
-static bool is_awaited(const struct takeovers *takeovers, const struct job_takeover_peer *peer)
+static bool owes_reply(const struct takeovers *takeovers, const struct job_takeover_peer *peer)
 {
     return !peer->answered && !fleet_is_offline(takeovers->fleet, &peer->id);
+}
+
+// Frees the list of queried nodes once an owner expects no more replies.
+static void clear_if_answered(const struct takeovers *takeovers, struct job *job)
+{
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        if (owes_reply(takeovers, &job->takeover.peers[i]))
+            return;
+    clear_peers(job);
 }
 
 static void mark_unsent(struct takeovers *takeovers, struct job *job)
@@ -117,13 +126,29 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
         job->takeover.peer_count >= count)
         return;
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
-        (struct job_takeover_peer){.id = *id};
+        (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
     mark_unsent(takeovers, job);
 }
 
 static void add_peer(struct takeovers *takeovers, struct job *job, const struct node_id *id)
 {
     add_peer_up_to(takeovers, job, id, JOBS_QUERIED_MAX);
+}
+
+void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+{
+    assert(job->ownership.role != OWNER_STATE_NONE && !job->spec.is_per_node);
+    struct job_takeover_peer *peer = find_peer(job, id);
+    if (!peer) {
+        add_peer_up_to(takeovers, job, id, LIMIT_MEMBER_COUNT_MAX);
+        return;
+    }
+    // A peer that keeps returning without ever replying must not restart the wait each time
+    if (peer->answered)
+        *peer = (struct job_takeover_peer){
+            .id = *id, .asked_ms = takeovers->self->now_ms, .is_executor = peer->is_executor};
+    peer->sent = false;
+    mark_unsent(takeovers, job);
 }
 
 // Makes this node's takeover also query every node that was assigned an unfinished attempt of the job. Until
@@ -160,6 +185,8 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
     struct node_id without[JOBS_QUERIED_MAX];
     size_t count = fleet_list(takeovers->fleet, FLEET_HOUR_MS, without, COUNT_OF(without));
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    job->takeover.has_few_eligible =
+        rank.count < OWNER_REPLICA_COUNT || !jobs_runs_on(takeovers->jobs, job, &rank.nodes[rank.count - 1]);
     for (size_t i = 0; i < rank.count; i++)
         add_peer(takeovers, job, &rank.nodes[i]);
     if (!count)
@@ -219,7 +246,7 @@ static void complete(struct takeovers *takeovers, struct job *job)
     provisional_write_job(takeovers->ledger, job->name);
     log_takeover(takeovers, job);
     job->takeover.round = job->takeover.repeat_reason = 0;
-    clear_peers(job);
+    clear_if_answered(takeovers, job);
     triggers_recover(takeovers->schedule, job);
     // Runs are not started here but at the end of this step, in case a pause of the job arrives together with
     // the takeover reply.
@@ -243,20 +270,26 @@ static void next_round(struct takeovers *takeovers, struct job *job)
 {
     job->takeover.round++;
     begin_epoch(takeovers, job);
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        job->takeover.peers[i] = (struct job_takeover_peer){
-            .id = job->takeover.peers[i].id, .is_executor = job->takeover.peers[i].is_executor};
+    for (size_t i = 0; i < job->takeover.peer_count; i++) {
+        struct job_takeover_peer *peer = &job->takeover.peers[i];
+        *peer = (struct job_takeover_peer){.id = peer->id,
+                                           .is_overdue = peer->is_overdue && !peer->answered,
+                                           .asked_ms = takeovers->self->now_ms,
+                                           .is_executor = peer->is_executor};
+    }
     mark_unsent(takeovers, job);
     takeover_check(takeovers, job);
 }
 
 void takeover_check(struct takeovers *takeovers, struct job *job)
 {
+    if (job->ownership.role == OWNER_STATE_OWNER)
+        clear_if_answered(takeovers, job);
     if (job->ownership.role != OWNER_STATE_TAKING)
         return;
     add_executors(takeovers, job);
     for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (is_awaited(takeovers, &job->takeover.peers[i]))
+        if (owes_reply(takeovers, &job->takeover.peers[i]) && !job->takeover.peers[i].is_overdue)
             return;
     if (job->takeover.round < TAKEOVER_ROUND_MAX && has_new_open(takeovers, job))
         next_round(takeovers, job);
@@ -288,17 +321,20 @@ void takeover_drop_all(struct takeovers *takeovers)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
 }
 
+void takeover_reacquire(struct takeovers *takeovers, struct job *job)
+{
+    bool was_owner = job->ownership.role == OWNER_STATE_OWNER || job->takeover.repeat_reason;
+    takeover_drop(takeovers, job);
+    job->takeover.repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
+    owner_enqueue(takeovers->jobs, job);
+}
+
 void takeover_repeat_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct job *job = takeovers->jobs->items[i];
-        bool is_per_node = job->row && job->spec.is_per_node;
-        if (job->ownership.role == OWNER_STATE_NONE || is_per_node)
-            continue;
-        bool was_owner = job->ownership.role == OWNER_STATE_OWNER || job->takeover.repeat_reason;
-        takeover_drop(takeovers, job);
-        job->takeover.repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
-        owner_enqueue(takeovers->jobs, job);
+        if (job->ownership.role != OWNER_STATE_NONE && !(job->row && job->spec.is_per_node))
+            takeover_reacquire(takeovers, job);
     }
 }
 
@@ -307,10 +343,9 @@ void takeover_repeat_all(struct takeovers *takeovers)
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
-    for (size_t i = 0; job && job->ownership.role == OWNER_STATE_TAKING && i < job->takeover.peer_count;
-         i++) {
+    for (size_t i = 0; job && job->ownership.role != OWNER_STATE_NONE && i < job->takeover.peer_count; i++) {
         struct job_takeover_peer *peer = &job->takeover.peers[i];
-        if (!peer->sent && (!to || node_id_equal(&peer->id, to)) && is_awaited(takeovers, peer))
+        if (!peer->sent && (!to || node_id_equal(&peer->id, to)) && owes_reply(takeovers, peer))
             return peer;
     }
     return NULL;
@@ -417,8 +452,8 @@ void takeover_flush(struct takeovers *takeovers)
 
 static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
-    if (peer->sent && peer->tries < TAKEOVER_SILENT_TRIES)
-        peer->tries++;
+    if (!takeover_wait_tick(takeovers, job, peer))
+        return;
     peer->sent = false;
     mark_unsent(takeovers, job);
 }
@@ -441,8 +476,8 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
 
 void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 {
-    for (size_t k = 0; job->ownership.role == OWNER_STATE_TAKING && k < job->takeover.peer_count; k++)
-        if (is_awaited(takeovers, &job->takeover.peers[k]))
+    for (size_t k = 0; job->ownership.role != OWNER_STATE_NONE && k < job->takeover.peer_count; k++)
+        if (owes_reply(takeovers, &job->takeover.peers[k]))
             resend(takeovers, job, &job->takeover.peers[k]);
     takeover_check(takeovers, job);
     if (job->takeover.retry_ms && takeovers->self->now_ms >= job->takeover.retry_ms) {
@@ -460,20 +495,24 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 static void handle_refusal(struct takeovers *takeovers, struct job *job,
                            const struct message_promise_job *reply)
 {
-    assert(job->ownership.role == OWNER_STATE_TAKING);
+    assert(job->ownership.role != OWNER_STATE_NONE);
     struct ledger_epoch higher = {.number = reply->epoch_number, .node = reply->epoch_node};
     // Adopt the refusing peer's epoch only up to TAKEOVER_LEAP_MAX above ours, as it may be maliciously
     // large. If it is genuine, later refusals raise ours the rest of the way.
     if (higher.number - job->ownership.epoch.number > TAKEOVER_LEAP_MAX)
         higher = (struct ledger_epoch){.number = job->ownership.epoch.number + TAKEOVER_LEAP_MAX};
     owner_state_observe(&job->ownership, &higher);
+    if (job->ownership.role == OWNER_STATE_OWNER) {
+        takeover_reacquire(takeovers, job);
+        return;
+    }
     takeover_drop(takeovers, job);
     job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
 }
 
 static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *reply)
 {
-    assert(job->ownership.role == OWNER_STATE_TAKING);
+    assert(job->ownership.role != OWNER_STATE_NONE);
     for (size_t i = 0; i < reply->cursor_count; i++) {
         const struct message_cursor *cursor = &reply->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
@@ -483,7 +522,8 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     }
     for (size_t i = 0; i < reply->running_count; i++)
         attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
-    note_previous(takeovers, job, &reply->previous_owner);
+    if (job->ownership.role == OWNER_STATE_TAKING)
+        note_previous(takeovers, job, &reply->previous_owner);
     // Query the previous owner too. Raise the limit on queried nodes by the number that are queried only
     // because they execute a run, as those alone may have reached it.
     add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));
@@ -512,7 +552,7 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
 {
     struct job *job = jobs_find(takeovers->jobs, reply->job);
     struct job_takeover_peer *peer =
-        job && job->ownership.role == OWNER_STATE_TAKING ? find_peer(job, from) : NULL;
+        job && job->ownership.role != OWNER_STATE_NONE ? find_peer(job, from) : NULL;
     if (!peer || job->incarnation != reply->incarnation || number_for(job, peer) != reply->request_epoch)
         return;
     bool is_promised = reply->epoch_number == reply->request_epoch &&
@@ -521,10 +561,24 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
         handle_refusal(takeovers, job, reply);
         return;
     }
+    // The peer owns the job and does not yield it, because this node does not rank first in its view. Waiting
+    // for it costs no runs, but there must not be two owners meanwhile.
+    if (!is_promised && node_id_equal(&reply->epoch_node, from) &&
+        reply->request_epoch - reply->epoch_number <= TAKEOVER_LEAP_MAX) {
+        peer->tries = 0;
+        peer->is_overdue = false;
+        if (job->ownership.role == OWNER_STATE_OWNER)
+            takeover_reacquire(takeovers, job);
+        return;
+    }
     if (raise_epoch(takeovers, job, peer, reply->epoch_number))
         return;
     peer->answered = true;
     merge_reply(takeovers, job, reply);
+    if (job->ownership.role == OWNER_STATE_OWNER && takeover_is_overtaken(takeovers, job))
+        takeover_reacquire(takeovers, job);
+    else if (job->ownership.role == OWNER_STATE_OWNER)
+        owner_enqueue(takeovers->jobs, job); // recovers the attempts that the reply has revealed
     takeover_check(takeovers, job);
 }
 
@@ -535,6 +589,8 @@ bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, 
     bool is_well_formed = message_promise_decode(body, &arena, &reply) == 0;
     for (size_t i = 0; is_well_formed && i < reply.count; i++)
         handle_reply(takeovers, from, &reply.jobs[i]);
+    if (is_well_formed)
+        takeover_wait_on_reply(takeovers, from);
     struct link *link = links_find_node(takeovers->net, from);
     if (is_well_formed && link) {
         link->takeover_count = TAKEOVER_UNANSWERED_MAX - window_for(takeovers, from);

@@ -1,17 +1,17 @@
 // takeover.h - the takeover protocol, the only way to become a job's owner (rules 6 to 8). Epochs fence off
 // the previous owner.
 //
-//                 ranked first, peers probed              all queried nodes replied or are dead
+//                 ranked first, peers probed              all queried nodes replied, are dead or overdue
 //   NOT_MINE ------------------------------> TAKING --------------------------------------> OWNER
 //      ^                                       |  refused: a higher epoch is known             |
 //      '---------------------------------------+-----------------------------------------------'
-//                     promised to another node; was suspended; job deleted; a peer is back
+//                     promised to another node; was suspended; job deleted; has no links
 //
 // The candidate (the node that wants the job) sends TAKEOVER, with an epoch above all known ones, to the
 // replicas in its view, the previous owner, and the nodes that run attempts for that owner. Before replying,
 // a node writes that epoch to disk (its "promise") and abandons every attempt that it is not running; from
-// then on it refuses epochs that are not higher. There is no timeout: the candidate waits until each node
-// replies or is declared dead. A refused candidate retries after 1-2 s if it still ranks first. A node with a
+// then on it refuses epochs that are not higher. The candidate waits until each node replies, is
+// declared dead or is overdue. A refused candidate retries after 1-2 s if it still ranks first. A node with a
 // failed disk still replies, including all records that it could not store, and owns nothing until restarted.
 //
 // TAKEOVER states up to what time the candidate knows the due times to be handled, and which of them are
@@ -26,17 +26,23 @@
 // due times discovered later, during anti-entropy, are left alone until the owner has repeated the takeover
 // in the same way.
 //
-// If two nodes cannot reach each other but both reach a third, neither is declared dead, so a takeover
-// between them would block. Letting the second-ranked node proceed would need agreement on who is
-// unreachable, and a timeout would break rule 6. Instead, the transport relays the request through
-// the third node (transport/paths.h).
+// A node that answers probes but not the request is "overdue" after TAKEOVER_WAIT_MS. The takeover then
+// completes as if that node were dead, so its unfinished attempts may run twice. The event log and `status`
+// name it, and the new owner keeps asking it. A node that cannot work gives up its own jobs by announcing a
+// stall (membership/stall.h); no node demotes another.
+//
+// A node that comes back online may have owned a job or promised it to another owner. It is sent the request
+// of the completed takeover, with the same epoch, while the owner carries on. Like a late reply from an
+// overdue node, its reply adds to what the owner knows. The owner starts again with a new epoch only if that
+// node refuses, has started a due time that is waiting here, or was executing an attempt for the owner.
 //
 // A candidate may be malicious, so its requests are bounded:
 // - Only a job and incarnation in the table can be taken over, and per-node jobs never. A request that
 //   arrives before the definition is answered if the definition follows soon.
 // - While the previous owner is alive, the candidate must also rank first in the receiver's view. Views
 //   differ briefly, so other eligible nodes are tolerated for TAKEOVER_EARLY_MS, and then not again for
-//   TAKEOVER_EARLY_AGAIN_MS. They get no reply and ask again.
+//   TAKEOVER_EARLY_AGAIN_MS. The owner replies with its own, lower epoch, which tells them to keep waiting.
+//   Other nodes do not reply.
 // - An epoch may exceed the highest known by at most TAKEOVER_LEAP_MAX. That equals 194 days at one takeover
 //   per second, and a node offline for longer is forgotten (gossip/members.h), so an honest node never needs
 //   more. If a malicious node has inflated the epoch, the candidate is told the receiver's epoch and raises
@@ -55,12 +61,18 @@
 
 struct event_row;
 struct job;
+struct job_takeover_peer;
 struct attempts_row;
 
 enum {
-    TAKEOVER_RESEND_MS = 1000,  // interval for resending an unanswered request
-    TAKEOVER_SILENT_TRIES = 60, // unanswered requests before `status` reports a problem
-    TAKEOVER_BATCH_MS = 100,    // how long requests wait to be batched with others
+    TAKEOVER_RESEND_MS = 1000,    // interval for resending an unanswered request
+    TAKEOVER_WAIT_MS = 15 * 1000, // a peer that sends no reply for this long is overdue
+    // Used instead if the peer is stalled or already overdue for another job, or if this node has no links
+    TAKEOVER_WAIT_SHORT_MS = 5000,
+    TAKEOVER_SILENT_TRIES =
+        60, // unanswered requests after which even a peer that is busy replying is overdue
+    TAKEOVER_OVERDUE_RESEND_MS = 3000, // interval for resending a request to an overdue peer
+    TAKEOVER_BATCH_MS = 100,           // how long requests wait to be batched with others
     // Maximum number of jobs for which one peer may have unanswered takeover requests
     TAKEOVER_UNANSWERED_MAX = 4096,
     // Maximum repeats of a takeover because the replies revealed claimed due times without an outcome
@@ -168,7 +180,8 @@ void takeovers_deinit(struct takeovers *takeovers);
 // job.
 void takeover_start(struct takeovers *takeovers, struct job *job);
 void takeover_flush(struct takeovers *takeovers); // sends queued requests; called after every step
-// Completes the takeover if every queried node has replied or is dead. Call when the membership view changes.
+// Completes the takeover if every queried node has replied, is dead or is overdue. Call when the membership
+// view changes.
 void takeover_check(struct takeovers *takeovers, struct job *job);
 // Gives up ownership of the job, or stops taking it over. The job's attempts that have not started on this
 // node are abandoned permanently.
@@ -180,9 +193,13 @@ void takeover_repeat(struct takeovers *takeovers, struct job *job);
 void takeover_cancel_repeat(struct job *job);
 // Gives up ownership of all jobs. This node owns none until it has taken them over again.
 void takeover_drop_all(struct takeovers *takeovers);
-// Restarts the takeover of every job that this node owns or is taking over. Called when a node comes back
-// online, since it may have acknowledged another owner meanwhile.
+// Calls takeover_reacquire() for every job that this node owns or is taking over.
 void takeover_repeat_all(struct takeovers *takeovers);
+// Gives up ownership of the job, and takes it over again if this node should still own it.
+void takeover_reacquire(struct takeovers *takeovers, struct job *job);
+// Sends the request of this node's current or completed takeover to one more node. An owner remains the owner
+// unless that node refuses.
+void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id);
 // Resends unanswered requests, retries after a refusal and rechecks ownership. Called once per second for
 // each job.
 void takeover_tick_job(struct takeovers *takeovers, struct job *job);
@@ -190,6 +207,20 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job);
 bool takeover_is_queried(const struct job *job, const struct node_id *id);
 // Handles MESSAGE_TAKEOVER_REPLY. Returns false if it is malformed.
 bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
+
+// --- silent, returning and stalled peers (takeover_wait.c) ---
+
+// Counts one second without a reply from a queried peer, which may make it overdue. Returns true if the
+// request should be sent again.
+bool takeover_wait_tick(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer);
+void takeover_wait_on_reply(struct takeovers *takeovers, const struct node_id *from); // for any job
+// Returns true if another node has started a due time for which an attempt is waiting here. A reply that
+// arrives after the takeover has completed can reveal this.
+bool takeover_is_overtaken(const struct takeovers *takeovers, const struct job *job);
+// Asks a node that came back online or restarted about the jobs that it can have touched (rule 6).
+void takeover_on_return(struct takeovers *takeovers, const struct node_id *id);
+// Repeats the takeover of the jobs that wait for an attempt on a node that has announced a stall.
+void takeover_on_stall(struct takeovers *takeovers, const struct node_id *id);
 
 // --- responder side: requests (takeover_promise.c) ---
 

@@ -3,6 +3,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
@@ -135,7 +136,10 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
     entry->running = running;
     for (size_t i = 0; i < takeovers->runs->count && reply->running_count < LIMIT_RUNNING_COUNT_MAX; i++) {
         struct run *run = takeovers->runs->items[i];
-        if (strcmp(run->job, entry->job) != 0)
+        // A start that a stalled runner has not answered must not keep the job busy. The new owner counts it
+        // as lost.
+        bool is_stuck = run->state == RUN_STARTING && takeovers->fleet->stall.state == MEMBER_STALL_RUNNER;
+        if (is_stuck || strcmp(run->job, entry->job) != 0)
             continue;
         run->is_reported = true;
         running[entry->running_count++] = run->id;

@@ -33,7 +33,9 @@ static void promise(struct takeovers *takeovers, struct job *job, const struct l
 {
     assert(job->row && !job->spec.is_per_node);
     suspension_flush(takeovers->schedule, job);
-    if (job->ownership.role != OWNER_STATE_NONE || job->ownership.is_executor)
+    // Attempts that were dispatched here in this very epoch remain valid: their owner is only asking again
+    bool is_newer = ledger_epoch_compare(epoch, &job->ownership.promised) > 0;
+    if (job->ownership.role != OWNER_STATE_NONE || (job->ownership.is_executor && is_newer))
         takeover_drop(takeovers, job);
     // Restart the timer for rechecking ownership only if a different node is taking over. Otherwise repeated
     // requests from one node could postpone the recheck forever.
@@ -96,7 +98,9 @@ static void answer_request(struct takeovers *takeovers, const struct node_id *fr
             takeover_is_being_answered(takeovers, from, request))
             continue;
         enum promise outcome = job ? check_epoch(takeovers, job, &epoch) : PROMISE_NOT_YET;
-        if (outcome == PROMISE_REFUSED)
+        // An owner that does not yield says so, or the candidate would stop waiting and become a second owner
+        bool is_kept = outcome == PROMISE_NOT_YET && job && job->ownership.role == OWNER_STATE_OWNER;
+        if (outcome == PROMISE_REFUSED || is_kept)
             refused[refused_count++] = takeover_reply_entry(request, &job->ownership.promised);
         if (outcome == PROMISE_NOT_YET && (job || is_unknown))
             defer_request(takeovers, &waiting);

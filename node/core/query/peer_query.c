@@ -233,12 +233,11 @@ static void send_reply(struct ingest *ingest, const struct peer_query_incoming *
 }
 
 // Returns the warning to show for the job, or NULL if there is none. If the job needs a feature that this
-// node's version lacks, the warning says so, because a requesting node with a newer version cannot detect
-// that itself.
+// node's version lacks, the warning says so. Such a node remains the owner only while no other is eligible.
 static const char *problem_of(const struct ingest *ingest, const struct job *job, struct reason *buffer)
 {
     const struct definition *definition = job->spec.is_denied ? jobs_definition(ingest->jobs, job) : NULL;
-    const char *need = definition ? definition_find_unmet_need(definition) : NULL;
+    const char *need = definition ? features_find_missing(&ingest->self->features, definition) : NULL;
     if (!need)
         return jobs_warning(job);
     const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);

@@ -214,7 +214,7 @@ bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, u
         bool is_in_range = item->ticket >= first_ticket && item->ticket <= last_ticket;
         for (size_t k = 0; is_in_range && k < item->holder_count; k++) {
             *ret_awaited = item->holders[k].id;
-            if (fleet_is_counted(ledger->fleet, ret_awaited) && fleet_can_store(ledger->fleet, ret_awaited))
+            if (fleet_can_store(ledger->fleet, ret_awaited) && !stall_is_active(ledger->fleet, ret_awaited))
                 return false;
         }
     }

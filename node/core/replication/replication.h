@@ -69,8 +69,8 @@ void replication_record_at(struct ledger *ledger, const struct hash *id, struct 
 // is dropped last if too many await acknowledgement.
 void replication_await(struct ledger *ledger, const struct hash *id);
 // Returns true if the disk writes with sequence numbers `first_ticket` to `last_ticket` are durable on this
-// node and on every online replica that has a working disk. Otherwise sets *ret_awaited to a node that has
-// not stored them yet, which may be this one.
+// node and on every online replica that has a working disk and is not stalled. Otherwise sets *ret_awaited to
+// a node that has not stored them yet, which may be this one.
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
                            struct node_id *ret_awaited);
 // Returns true if any local record has not been acknowledged by an online replica.

@@ -98,13 +98,16 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
     return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
 }
 
-// Returns true if the executor of an unfinished attempt is dead, so that the attempt may have run. Otherwise
-// the executor abandoned the attempt in a takeover, suspend or restart.
-static bool is_lost(const struct schedule *schedule, const struct attempt *attempt)
+// Returns true if the executor of an unfinished attempt is dead, did not answer the takeover or has a
+// stalled runner, so that the attempt may have run. Otherwise the executor abandoned the attempt in a
+// takeover, suspend or restart.
+static bool is_lost(const struct schedule *schedule, const struct job *job, const struct attempt *attempt)
 {
     bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
     assert(attempt->status == LEDGER_OPEN);
-    return !is_local && fleet_is_offline(schedule->fleet, &attempt->executor);
+    return !is_local && (fleet_is_offline(schedule->fleet, &attempt->executor) ||
+                         jobs_awaits_reply(job, &attempt->executor) ||
+                         stall_of(schedule->fleet, &attempt->executor) == MEMBER_STALL_RUNNER);
 }
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
@@ -329,7 +332,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;
     if (plan.open)
-        plan.is_lost = is_lost(schedule, plan.open);
+        plan.is_lost = is_lost(schedule, job, plan.open);
     if (plan.open && node_id_equal(&plan.open->epoch.node, &schedule->self->id))
         plan.queued_ms = due->queued_ms;
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))

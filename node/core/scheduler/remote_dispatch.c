@@ -104,6 +104,7 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     struct remote_dispatch_item *item =
         remote_dispatch_add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
     item->first_ticket = schedule->self->outbox.ticket + 1;
+    item->claimed_ms = schedule->self->now_ms;
     item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_TRIES * REMOTE_DISPATCH_RESEND_MS;
     ledger_writer_claim(schedule->ledger, job, &claim);
     struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
@@ -260,7 +261,17 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
     if (!item->last_ticket)
         item->last_ticket = schedule->self->outbox.ticket;
     assert(item->last_ticket >= item->first_ticket); // writing the claim queued at least one disk write
-    if (replication_is_stored(schedule->ledger, item->first_ticket, item->last_ticket, &awaited))
+    bool is_stored = replication_is_stored(schedule->ledger, item->first_ticket, item->last_ticket, &awaited);
+    bool is_overdue = schedule->self->now_ms - item->claimed_ms >= REMOTE_DISPATCH_REPLICA_WAIT_MS;
+    if (!is_stored && is_overdue && !node_id_equal(&awaited, &schedule->self->id)) {
+        const struct attempts_key key = remote_dispatch_key_of(item);
+        const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
+        if (job)
+            event_log_add(schedule->self, job, &key, REASON_LOG_CLAIM_UNCONFIRMED,
+                          fleet_node_name(schedule->fleet, &awaited));
+        is_stored = true;
+    }
+    if (is_stored)
         return send_dispatch(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
         return true;

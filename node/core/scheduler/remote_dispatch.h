@@ -33,6 +33,8 @@ enum {
     REMOTE_DISPATCH_RESEND_MS_MAX = 16000,
     // After this many resends without a reply, an attempt sent to another node is marked as overdue.
     REMOTE_DISPATCH_TRIES = 3,
+    // START is sent anyway if a replica that answers probes has not stored the claim within this time
+    REMOTE_DISPATCH_REPLICA_WAIT_MS = 15000,
 };
 
 enum remote_dispatch_state {
@@ -49,7 +51,8 @@ struct remote_dispatch_item {
     // First and last sequence number of the disk writes that include the claim. The last is 0 until the
     // current event has been handled.
     uint64_t first_ticket, last_ticket;
-    uint64_t next_ms; // monotonic time of the next check
+    uint64_t claimed_ms; // monotonic time at which the claim was written
+    uint64_t next_ms;    // monotonic time of the next check
     uint32_t tries;
 };
 

@@ -253,6 +253,7 @@ static bool send(struct net *net, const struct node_id *node, enum message_type 
 
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
+    stall_on_sent(net->fleet, type);
     return send(net, node, type, body, false);
 }
 

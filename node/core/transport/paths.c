@@ -96,6 +96,7 @@ void paths_on_dial_back(struct net *net, const struct node_id *from)
 {
     struct path *path = paths_get(net, from);
     const struct link *link = links_find_working(net, from, true);
+    stall_expect_message(net->fleet); // this is how an idle node finds out that it has no links
     // A link that has just opened has crossed the request. An older one may be dead at the other end.
     if ((link && is_recent(net, link->opened_ms, PATHS_ROUND_MS)) ||
         is_recent(net, path->requested_ms, PATHS_STAGGER_MS))

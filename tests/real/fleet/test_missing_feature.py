@@ -28,7 +28,7 @@ class MissingFeature(fleet_case.FleetCase):
         self.add_job(one, "teleport", "absent")
         self.expect(one, "denied: this version does not support teleport")
 
-    def test_owner_that_is_too_old_is_named_on_other_nodes(self):
+    def test_node_that_is_too_old_is_named_on_other_nodes(self):
         """Test builds provide one feature. The older version is a copy of the binary with that name overwritten."""
         with open(fleet.BINARY, "rb") as file:
             binary = file.read()
@@ -42,7 +42,8 @@ class MissingFeature(fleet_case.FleetCase):
         two.command = lambda *arguments: [*two.prefix, self.fleet.path("older"), "--dir", two.directory, *arguments]
         two.start()
         self.add_job(one, "test-feature", "one")
-        self.expect(one, "denied: the job needs test-feature, but two is too old")
+        self.expect(one, "no eligible node")
+        self.expect(one, "the job needs test-feature, but two is too old")
 
 
 if __name__ == "__main__":

@@ -30,6 +30,7 @@
 
 enum {
     DISTURBED_MS = 60 * 1000, // duplicates are tolerated for this long after a fault
+    OVERDUE_MS = 4900,        // a takeover waits at least this long for a live node; allows for clock drift
     START_MS = 1000,          // maximum delivery time of a START frame
     STEP_GRACE_MS = 3000,     // runs claimed before a clock step may start this long after it
 };
@@ -137,9 +138,17 @@ static bool was_dead(const struct core *core, const struct node_id *id)
     return fleet_is_offline(&core->fleet, id) || (member && member->state_ms == core->self.now_ms);
 }
 
-// Records a completed takeover as a promise by every node that answered, or that was asked and is not dead.
-// Exempt are nodes that cannot keep a promise: those whose disk is broken, or was repaired or restored during
-// the takeover, passive clones, and nodes with an active clone (either machine may have answered).
+// Returns whether the core has stopped waiting for the node, which it may do only after a minimum time.
+static bool was_overdue(const struct sim *sim, const struct job *job, const struct sim_ownership *hold,
+                        const struct node_id *id)
+{
+    return jobs_awaits_reply(job, id) && sim->now_ms - hold->taking_ms >= OVERDUE_MS;
+}
+
+// Records a completed takeover as a promise by every node that answered, or that was asked and is neither
+// dead nor overdue. Exempt are nodes that cannot keep a promise: those whose disk is broken, or was repaired
+// or restored during the takeover, passive clones, and nodes with an active clone (either machine may have
+// answered).
 static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
                             struct sim_ownership *hold)
 {
@@ -148,7 +157,8 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
     hold->process = node->process;
     hold->taken_ms = sim->now_ms;
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
-        bool is_gone = was_dead(node->core, &sim->fleet->identities[i].id);
+        const struct node_id *id = &sim->fleet->identities[i].id;
+        bool is_gone = was_dead(node->core, id) || was_overdue(sim, job, hold, id);
         if (!(answered >> i & 1) && (!(asked >> i & 1) || is_gone))
             continue;
         struct sim_ownership *promise = hold_of(sim, job->name, i);
@@ -181,6 +191,8 @@ static void track_job(struct sim *sim, struct sim_node *node, const struct job *
         track_takeover(sim, job, hold);
     if (hold->is_owner && !is_owner)
         hold->lost_ms = sim->now_ms;
+    if (job->ownership.role != OWNER_STATE_TAKING)
+        hold->taking_ms = sim->now_ms;
     hold->is_owner = is_owner;
     hold->epoch = job->ownership.epoch;
     if (hold->promised.number &&

@@ -53,6 +53,7 @@ struct sim_ownership { // one node's ownership state for one job
     struct ledger_epoch promised; // highest completed takeover that the node answered
     struct ledger_epoch epoch;    // the node's own epoch
     uint64_t asked_ms;            // true time at which its takeover started
+    uint64_t taking_ms;           // true time since which it has been taking the job over, in any epoch
     uint64_t asked, answered;     // bit sets of nodes, during a takeover
     struct run_id asked_run;      // the last run that the node requested from its runner
     bool is_owner;

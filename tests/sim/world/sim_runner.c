@@ -67,7 +67,7 @@ void sim_runner_deinit(struct sim_runner *runner)
 
 static bool is_paused(const struct sim_runner *runner)
 {
-    return runner->node->is_stopped || runner->node->is_asleep;
+    return runner->is_hung || runner->node->is_stopped || runner->node->is_asleep;
 }
 
 void sim_runner_send(struct sim_runner *runner, const struct frame *frame)

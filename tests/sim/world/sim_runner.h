@@ -80,6 +80,7 @@ struct sim_runner {
     bool needs_resume;
     bool is_stopping; // sim_runner_stop was called
     bool is_broken;   // cannot write its journal, and so starts no runs
+    bool is_hung;     // paused, while the network process runs on; clear it before sim_runner_thaw()
     uint64_t gap_end_ns;
     uint64_t synced_ms; // true time up to which the journal is durable
     bool is_dirty;

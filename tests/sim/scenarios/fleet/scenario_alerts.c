@@ -92,6 +92,28 @@ static void repeated_failure_alerts_once_and_hides_no_other_job(void **state)
     scenario_end(sim);
 }
 
+static void alert_is_sent_while_the_channel_owner_is_stalled(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct sim *sim = begin(seed, seed > 3 ? 5 : 3);
+        struct sim_node *owner = scenario_owner(sim, "phone"), *other = scenario_other(sim, owner);
+        struct sim_job backup = DAILY;
+        backup.node = other->identity->name;
+        define_as(other, &backup, true);
+        sim_run(sim, MINUTES(10));
+        if (seed % 2)
+            sim_net_block_tcp(sim, owner->index);
+        else
+            sim_node_starve(owner, true);
+        sim_check_disturbed(sim);
+        scenario_run_now(other, "backup");
+        sim_run(sim, MINUTES(1));
+        assert_string_equal(job_alerts(sim, "backup"), "B");
+        scenario_end(sim);
+    }
+}
+
 static void skips_pauses_and_successful_retries_raise_no_alert(void **state)
 {
     (void)state;
@@ -327,6 +349,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(repeated_failure_alerts_once_and_hides_no_other_job),
+        cmocka_unit_test(alert_is_sent_while_the_channel_owner_is_stalled),
         cmocka_unit_test(skips_pauses_and_successful_retries_raise_no_alert),
         cmocka_unit_test(restarts_repeat_nothing_and_a_day_brings_one_reminder),
         cmocka_unit_test(missed_range_is_one_alert),

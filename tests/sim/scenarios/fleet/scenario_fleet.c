@@ -256,7 +256,7 @@ static void a_node_off_for_an_hour_does_not_run_what_others_ran(void **state)
 }
 
 // A network process restarts too fast to be declared dead. The previous process may have promised the job.
-static void owner_repeats_takeover_when_peer_restarts(void **state)
+static void owner_asks_a_restarted_peer_again(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
@@ -265,11 +265,15 @@ static void owner_repeats_takeover_when_peer_restarts(void **state)
         sim_run(sim, SECONDS(30));
         struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
         const struct job *job = jobs_find(&owner->core->jobs, "main/digest");
-        uint64_t before = job->ownership.epoch.number;
+        struct job *copy = jobs_find(&other->core->jobs, "main/digest");
+        const uint64_t promised = job->ownership.epoch.number + 5;
+        owner_state_observe(&copy->ownership, &(struct ledger_epoch){promised, other->identity->id});
+        takeover_write_promise(&other->core->takeovers, copy);
+        sim_run(sim, SECONDS(2));
         sim_node_kill_network(other);
         sim_run(sim, SECONDS(20));
         assert_ptr_equal(scenario_owner(sim, "digest"), owner);
-        assert_true(job->ownership.epoch.number > before);
+        assert_true(job->ownership.epoch.number > promised);
         scenario_end(sim);
     }
 }
@@ -385,7 +389,7 @@ int main(void)
         cmocka_unit_test(stopped_node_repeats_takeover_before_starting),
         cmocka_unit_test(node_starts_no_stale_claims_after_sleep),
         cmocka_unit_test(a_node_off_for_an_hour_does_not_run_what_others_ran),
-        cmocka_unit_test(owner_repeats_takeover_when_peer_restarts),
+        cmocka_unit_test(owner_asks_a_restarted_peer_again),
         cmocka_unit_test(run_started_by_fast_clock_is_not_repeated),
         cmocka_unit_test(change_made_on_leaving_node_survives),
         cmocka_unit_test(last_node_keeps_running_jobs),

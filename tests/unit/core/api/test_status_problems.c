@@ -195,12 +195,12 @@ static void node_ignoring_takeover_requests_is_reported(void **state)
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = job_called("backup");
-    const struct job_takeover_peer asked = {.id = other, .sent = true, .tries = TAKEOVER_SILENT_TRIES - 1};
+    const struct job_takeover_peer asked = {.id = other, .sent = true};
     job->takeover.peers = base_copy(&asked, sizeof asked);
     job->takeover.peer_count = job->takeover.peer_capacity = 1;
     job->ownership.role = OWNER_STATE_TAKING;
     assert_no_problem();
-    job->takeover.peers[0].tries++;
+    job->takeover.peers[0].is_overdue = true;
     assert_one_problem("node-101 does not answer takeover requests", "`katydid expel node-101`");
     job->takeover.peers[0].answered = true;
     assert_no_problem();

@@ -97,6 +97,47 @@ static void takeover_waits_until_a_silent_peer_is_gone(void **state)
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
 }
 
+static void tick(unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++) {
+        support_core_advance(core, TAKEOVER_RESEND_MS);
+        takeover_tick_job(&core->takeovers, job);
+        takeover_flush(&core->takeovers);
+    }
+}
+
+static void overdue_peer_is_given_up_but_still_asked(void **state)
+{
+    (void)state;
+    start_takeover();
+    tick(TAKEOVER_WAIT_MS / 1000 - 1);
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
+    tick(1);
+    assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
+    assert_true(jobs_awaits_reply(job, &other));
+    const size_t sent = support_core_count_sent(core, &other, MESSAGE_TAKEOVER);
+    tick(9);
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER), sent + 3);
+    const struct message_promise_job answer = promise();
+    receive_reply(&other, &answer);
+    assert_false(jobs_awaits_reply(job, &other));
+    assert_true(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number == 8);
+}
+
+static void owner_that_keeps_the_job_is_never_overdue(void **state)
+{
+    (void)state;
+    struct message_promise_job answer = promise();
+    answer.epoch_number = 7;
+    answer.epoch_node = other;
+    start_takeover();
+    for (int i = 0; i < 2 * TAKEOVER_SILENT_TRIES; i++) {
+        tick(1);
+        receive_reply(&other, &answer);
+    }
+    assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
+}
+
 static void reply_to_another_takeover_is_ignored(void **state)
 {
     (void)state;
@@ -417,6 +458,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(replicas_are_asked_before_ownership_begins),
         TEST(takeover_waits_until_a_silent_peer_is_gone),
+        TEST(overdue_peer_is_given_up_but_still_asked),
+        TEST(owner_that_keeps_the_job_is_never_overdue),
         TEST(reply_to_another_takeover_is_ignored),
         TEST(refused_takeover_is_retried_with_a_higher_epoch),
         TEST(epoch_increase_from_a_malicious_reply_is_bounded),

@@ -1,0 +1,44 @@
+#include "proto/record/features.h"
+
+#include "proto/record/definition.h"
+
+static const char *const SUPPORTED[] = {
+#ifdef KATYDID_TESTING
+    "test-feature",
+#endif
+    NULL};
+
+_Static_assert(COUNT_OF(SUPPORTED) - 1 <= FEATURES_COUNT_MAX, "an alive record must hold all features");
+
+// Hashes a name with FNV-1a, which is fast enough for owner ranking. Never returns 0.
+static uint32_t tag_of(const char *name)
+{
+    uint32_t hash = UINT32_C(2166136261);
+    for (; *name; name++)
+        hash = (hash ^ (uint8_t)*name) * UINT32_C(16777619);
+    return hash ? hash : 1;
+}
+
+struct features features_of_build(void)
+{
+    struct features features = {0};
+    for (size_t i = 0; SUPPORTED[i]; i++)
+        features.tags[i] = tag_of(SUPPORTED[i]);
+    return features;
+}
+
+static bool has_tag(const struct features *features, uint32_t tag)
+{
+    for (size_t i = 0; i < COUNT_OF(features->tags); i++)
+        if (features->tags[i] == tag)
+            return true;
+    return false;
+}
+
+const char *features_find_missing(const struct features *features, const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->need_count; i++)
+        if (!has_tag(features, tag_of(definition->needs[i])))
+            return definition->needs[i];
+    return NULL;
+}

@@ -1,0 +1,26 @@
+// features.h - the optional features that a version of katydid supports.
+//
+// Decoders skip unknown fields, so a later version lists a feature in a definition's `needs` if ignoring it
+// would run the job incorrectly. Each node announces its features in its alive record, and a node that lacks
+// one is not eligible to own or run the job. This version supports none, except that KATYDID_TESTING builds
+// support `test-feature`.
+#ifndef PROTO_RECORD_FEATURES_H
+#define PROTO_RECORD_FEATURES_H
+
+#include <stdint.h>
+
+struct definition;
+
+enum { FEATURES_COUNT_MAX = 32 };
+
+struct features {
+    // A 32-bit hash of each name, followed by zeroes. Names would not fit into a datagram.
+    uint32_t tags[FEATURES_COUNT_MAX];
+};
+
+struct features features_of_build(void);
+// Returns the first feature that the definition needs and `features` lacks, or NULL. The result points into
+// the definition.
+const char *features_find_missing(const struct features *features, const struct definition *definition);
+
+#endif
