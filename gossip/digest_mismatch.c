@@ -94,6 +94,16 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
         mismatch->has_peer = false;
 }
 
+void mismatch_compare_digest(struct gossip *gossip, const struct node_id *peer, struct bytes digest)
+{
+    const struct packet_summary summary = packet_builder_summary(gossip);
+    const struct packet_fingerprint ours = packet_summary_digest(&summary);
+    if (bytes_equal(digest, bytes_of(ours.b, sizeof ours.b)))
+        mismatch_compare(gossip, peer, NULL);
+    else
+        (void)has_lasted(gossip, peer);
+}
+
 void mismatch_tick(struct gossip *gossip)
 {
     struct mismatch *mismatch = &gossip->mismatch;

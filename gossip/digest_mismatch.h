@@ -37,6 +37,9 @@ struct mismatch {
 // Compares a peer's digests with ours and requests a sync if they keep differing. `theirs` is NULL if the
 // peer has already found them equal.
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs);
+// Like mismatch_compare(), given only the hash of the peer's digests. If it differs, the peer is pinged
+// later.
+void mismatch_compare_digest(struct gossip *gossip, const struct node_id *peer, struct bytes digest);
 // Pings the peer whose digest differed from ours once it is time to compare the digests again.
 void mismatch_tick(struct gossip *gossip);
 uint64_t mismatch_deadline_ms(const struct mismatch *mismatch);

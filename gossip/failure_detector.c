@@ -43,13 +43,46 @@ void detector_start(struct gossip *gossip)
     gossip->failures = 0;
 }
 
+// Returns how long the member may be silent merely because a stream is retransmitting, or 0 if none is
+// needed.
+static uint64_t stream_patience_ms(const struct gossip *gossip, const struct members_node *node)
+{
+    if (!routes_needs_stream(&gossip->members, node))
+        return 0;
+    uint64_t delay_ms = routes_stream_delay_ms(&gossip->members.routes, gossip->now_ms);
+    return MIN_OF(DETECTOR_STREAM_FACTOR * delay_ms, (uint64_t)DETECTOR_STREAM_MS_MAX);
+}
+
 static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct members_node *node)
 {
     uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
     // A member with a long probe interval needs more time to refute a suspicion.
     minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
-    return node->state_ms +
-           suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
+    uint64_t timeout_ms =
+        suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
+    return MAX_OF(node->state_ms, node->evidence_ms) + MAX_OF(timeout_ms, stream_patience_ms(gossip, node));
+}
+
+// Returns true if a suspicion of the member, or its refutation, must cross a stream, a relay or a lossy
+// network. Gossip alone may then deliver it too late.
+static bool is_remote(const struct gossip *gossip, const struct members_node *node)
+{
+    return routes_kind_of(&gossip->members, node) != ROUTES_DATAGRAM || node->route.is_dependent ||
+           gossip->members.routes.has_relay || routes_is_lossy(&gossip->members.routes, gossip->now_ms);
+}
+
+static void set_suspicion_timer(struct gossip *gossip, struct members_node *node)
+{
+    // The timer fires once per interval, because the member may turn out to need probes only later.
+    const uint64_t end_ms = suspicion_end_ms(gossip, node);
+    uint64_t due_ms = MIN_OF(end_ms, gossip->now_ms + gossip->interval_ms);
+    if (has_timer(node)) {
+        due_ms = MIN_OF(due_ms, node->timer.due_ms);
+    } else if (is_remote(gossip, node)) { // most suspicions are refuted before this first probe
+        const uint64_t delay_ms = DETECTOR_REFUTE_MS + random_below(&gossip->random, spread_ms(gossip));
+        due_ms = MIN_OF(due_ms, gossip->now_ms + delay_ms);
+    }
+    set_timer(gossip, node, due_ms);
 }
 
 void detector_reset_timer(struct gossip *gossip, struct members_node *node)
@@ -64,7 +97,7 @@ void detector_reset_timer(struct gossip *gossip, struct members_node *node)
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
         return;
     case MEMBERS_SUSPECT:
-        set_timer(gossip, node, suspicion_end_ms(gossip, node));
+        set_suspicion_timer(gossip, node);
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
@@ -123,6 +156,10 @@ void detector_acked(struct gossip *gossip, struct members_node *node, const stru
     gossip->failures = 0;
     node->attempts = node->stream_acks = 0;
     node->is_behind = false;
+    node->evidence_ms = gossip->now_ms;
+    if (ack->ping.is_large_lost || node->route.datagram_misses)
+        gossip->members.routes.loss_ms = gossip->now_ms;
+    (void)routes_answered(&gossip->members, node, ROUTES_DATAGRAM, NULL);
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
     sample_clock(gossip, node, ack);
     members_confirm(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
@@ -131,16 +168,50 @@ void detector_acked(struct gossip *gossip, struct members_node *node, const stru
     update_path_mtu(gossip, node, ack);
 }
 
-void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
+// Handles an ack that did not come by direct datagram. Returns false if it is too old to count: the member
+// left, or was declared dead after the ping was sent.
+static bool accept_indirect_ack(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
 {
     gossip->failures = 0;
     if (members_is_self(&gossip->members, node) || node->state == MEMBERS_LEFT ||
         (node->state == MEMBERS_DEAD && sent_ms <= node->state_ms))
-        return; // the member left, or was declared dead after this ping was sent
-    node->stream_acks++;
-    node->is_behind = false;
+        return false;
+    node->evidence_ms = MAX_OF(node->evidence_ms, sent_ms);
     members_confirm(&gossip->members, node, sent_ms, true, gossip->now_ms);
     detector_reset_timer(gossip, node);
+    return true;
+}
+
+void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms,
+                           bool is_awaited)
+{
+    const struct node_id via = node->route.link_via;
+    bool is_direct = node_id_is_zero(&via);
+    if (!accept_indirect_ack(gossip, node, sent_ms))
+        return;
+    node->stream_acks += is_direct;
+    node->is_behind = false;
+    routes_add_stream_delay(&gossip->members.routes, gossip->now_ms - sent_ms, gossip->now_ms);
+    if (!is_awaited && is_direct)
+        routes_stream_works(&gossip->members, node);
+    else if (is_awaited &&
+             routes_answered(&gossip->members, node, is_direct ? ROUTES_STREAM : ROUTES_RELAY, &via))
+        detector_check(gossip, node, NULL);
+}
+
+void detector_relayed(struct gossip *gossip, struct members_node *node, const struct node_id *relay,
+                      uint64_t sent_ms)
+{
+    if (!accept_indirect_ack(gossip, node, sent_ms))
+        return;
+    bool is_relayed = routes_kind_of(&gossip->members, node) == ROUTES_RELAY;
+    bool is_prompt = gossip->now_ms - sent_ms < probe_timeout_ms(&gossip->probe, node);
+    if (!is_relayed || !is_prompt)
+        gossip->members.routes.loss_ms = gossip->now_ms;
+    if (is_relayed)
+        roundtrip_add(&node->roundtrip, gossip->now_ms - sent_ms);
+    if (routes_answered(&gossip->members, node, ROUTES_RELAY, relay))
+        detector_check(gossip, node, NULL);
 }
 
 uint64_t detector_fresh_ms(const struct gossip *gossip)
@@ -208,7 +279,9 @@ static void count_no_reply(struct gossip *gossip, struct members_node *node)
     if (node->state != MEMBERS_ALIVE)
         return;
     node->unanswered++;
-    if (node->unanswered >= DETECTOR_SILENCES_MAX) {
+    bool may_be_slow =
+        node->evidence_ms && gossip->now_ms < node->evidence_ms + stream_patience_ms(gossip, node);
+    if (node->unanswered >= DETECTOR_SILENCES_MAX && !may_be_slow) {
         members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
         detector_reset_timer(gossip, node);
         return;
@@ -235,10 +308,12 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
         // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
         check_all(gossip);
     if (node && members_is_live(node)) {
-        if (node->answered)
-            accuse(gossip, node, action);
-        else
+        if (!node->answered)
             count_no_reply(gossip, node);
+        else if (node->evidence_ms <= action->sent_ms)
+            accuse(gossip, node, action);
+        else // other traffic arrived meanwhile, but the member may have died just after sending it
+            detector_check(gossip, node, NULL);
     }
     for (size_t i = 0; i < action->suspicion_count; i++)
         buffer_deinit(&action->suspicions[i]);
@@ -287,6 +362,19 @@ static void sign_alive(struct gossip *gossip)
                                                          .incarnation = self->incarnation + 1});
 }
 
+static void suspect_due(struct gossip *gossip, struct members_node *node)
+{
+    uint64_t end_ms = suspicion_end_ms(gossip, node);
+    if (gossip->now_ms >= end_ms) {
+        members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
+        detector_reset_timer(gossip, node);
+        return;
+    }
+    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms)
+        detector_check(gossip, node, NULL);
+    set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + gossip->interval_ms));
+}
+
 static void node_due(struct gossip *gossip, struct members_node *node)
 {
     switch (node->state) {
@@ -302,8 +390,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
             set_timer(gossip, node, gossip->now_ms + 2 * gossip->interval_ms);
         return;
     case MEMBERS_SUSPECT:
-        members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-        detector_reset_timer(gossip, node);
+        suspect_due(gossip, node);
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
@@ -416,6 +503,7 @@ void detector_tick(struct gossip *gossip)
     if (gossip->members.change_count != gossip->seen_changes) {
         gossip->seen_changes = gossip->members.change_count;
         recount_accusers(gossip);
+        routes_recount(&gossip->members);
     }
     while ((first = timers_first(&gossip->members.timers)) && first->due_ms <= gossip->now_ms)
         node_due(gossip, CONTAINER_OF(first, struct members_node, timer));
@@ -464,7 +552,7 @@ void detector_moved(struct gossip *gossip)
 void detector_gap(struct gossip *gossip)
 {
     cancel_probes(gossip);
-    gossip->resumed_ms = gossip->now_ms;
+    gossip->resumed_ms = gossip->members.routes.datagram_ms = gossip->now_ms;
     detector_start(gossip);
     mismatch_restart(&gossip->mismatch);
     for (size_t i = 0; i < gossip->members.count; i++) {

@@ -4,6 +4,8 @@
 // members, including the suspect, which can refute it with a new incarnation. Each node runs its own
 // suspicion timer (gossip/suspicion_timeout.h) and marks the member dead when it expires. A member that has
 // never answered is not suspected; after three failed probes it is marked dead locally until it answers.
+// Any ack or stream data from a suspect restarts its timer. Where a refutation may be slow to arrive, because
+// it needs a stream or a relay, each node probes the suspect itself once per interval.
 // After this process was suspended, every member counts as never having answered.
 #ifndef GOSSIP_FAILURE_DETECTOR_H
 #define GOSSIP_FAILURE_DETECTOR_H
@@ -27,6 +29,10 @@ enum {
     // Packets read this soon after this process resumes may have waited in the socket, so they do not prove
     // that the sender is alive.
     DETECTOR_UNREAD_MS = 250,
+    // A suspect that is reached over a stream gets at least this multiple of the current stream delay. It is
+    // large because each further retransmission doubles the delay.
+    DETECTOR_STREAM_FACTOR = 25,
+    DETECTOR_STREAM_MS_MAX = 20000,
     DETECTOR_LARGE_LOSSES_MAX = 3, // lost large pings before the path is assumed to have a small MTU
 };
 
@@ -50,8 +56,13 @@ void detector_reset_timer(struct gossip *gossip, struct members_node *node);
 void detector_check(struct gossip *gossip, struct members_node *node, const struct address *at);
 void detector_acked(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack);
 // Handles an ack that arrived over a stream connection, for a ping sent at `sent_ms`. Such an ack proves that
-// the member is alive, but gives no UDP address or round-trip time.
-void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms);
+// the member is alive, but gives no UDP address or round-trip time. `is_awaited` is true if the ack ended a
+// probe.
+void detector_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms,
+                           bool is_awaited);
+// Handles a proven ack that `relay` delivered, for a probe that began at `sent_ms`.
+void detector_relayed(struct gossip *gossip, struct members_node *node, const struct node_id *relay,
+                      uint64_t sent_ms);
 // Treats any packet from a member as proof that it is alive, since the packet could only be sent after a
 // handshake with this process. This halves the number of pings when the whole fleet starts at once.
 void detector_on_packet(struct gossip *gossip, struct members_node *node);

@@ -15,6 +15,9 @@ struct gossip *gossip_new(const struct gossip_options *options)
     gossip->now_ms = gossip->started_ms = options->now_ms;
     gossip->wall_ms = options->wall_ms;
     random_init(&gossip->random, options->seed);
+    gossip->nonce_key = hash_tagged("katydid-probe-key-1", bytes_of(options->seed, sizeof options->seed));
+    gossip->pair_key = options->pair_key;
+    gossip->pair_key_context = options->pair_key_context;
     members_init(&gossip->members, &options->self, gossip->now_ms);
     probe_init(&gossip->probe, &gossip->members, &gossip->random, gossip->interval_ms, gossip->now_ms);
     gossip->round_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_ROUND_MS);
@@ -199,9 +202,12 @@ static void apply_sender_info(struct gossip *gossip, struct members_node *node,
         bootstrap_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
         detector_vouched(gossip, node, &record->from, record->vouched_ms);
-    // We consider the member dead, but the sender lists it as alive, so probe it now.
-    if (is_listed && node->state == MEMBERS_DEAD)
+    // We consider the member dead, but the sender lists it as alive, so probe it now, also through the
+    // sender.
+    if (is_listed && node->state == MEMBERS_DEAD) {
         detector_check(gossip, node, NULL);
+        probe_add_helper(&gossip->probe, &node->id, &record->from, gossip->now_ms);
+    }
 }
 
 int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
@@ -439,6 +445,14 @@ int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor)
     return rumor_add(&gossip->rumors, rumor, gossip->now_ms);
 }
 
+void gossip_send_to(struct gossip *gossip, const struct node_id *to, uint8_t class, struct bytes data)
+{
+    struct members_node *node = members_find(&gossip->members, to);
+    assert(class >= RUMOR_APP);
+    if (node && members_is_counted(node))
+        packet_builder_send_item(gossip, node, class, data);
+}
+
 void gossip_flood(struct gossip *gossip)
 {
     gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
@@ -455,21 +469,13 @@ static void perform_probes(struct gossip *gossip)
     struct probe_action action;
     while (probe_next(&gossip->probe, &action)) {
         struct packet_builder_target target = {.node = action.target, .address = action.address};
-        struct packet request = {.type = PACKET_PING_REQ,
-                                 .sequence = action.sequence,
-                                 .target = action.target,
-                                 .wait_ms = action.wait_ms};
-        const struct members_node *helper = NULL;
         switch (action.kind) {
         case PROBE_PING:
             target.is_small = action.is_retry;
             packet_builder_ping(gossip, &target, action.sequence);
             break;
         case PROBE_PING_REQ:
-            helper = members_find(&gossip->members, &action.helper);
-            target.node = action.helper;
-            if (helper && members_address(helper, &target.address))
-                packet_builder_send(gossip, &target, &request, (struct bytes){0});
+            relay_request(gossip, &action);
             break;
         case PROBE_STREAM:
             target.over_stream = true;
@@ -524,6 +530,28 @@ uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node 
         return GOSSIP_NOT_VOUCHED;
     uint64_t age_ms = gossip->now_ms - node->contact_ms;
     return age_ms <= detector_fresh_ms(gossip) ? age_ms : GOSSIP_NOT_VOUCHED;
+}
+
+bool gossip_relay_hint(const struct gossip *gossip, const struct node_id *member, struct node_id *ret_relay)
+{
+    const struct members_node *node = members_find(&gossip->members, member);
+    bool is_relayed = node && routes_kind_of(&gossip->members, node) == ROUTES_RELAY;
+    const struct members_node *relay = is_relayed ? routes_find_relay(&gossip->members, node) : NULL;
+    if (relay)
+        *ret_relay = relay->id;
+    return relay != NULL;
+}
+
+bool gossip_is_direct(const struct gossip *gossip, const struct node_id *member)
+{
+    const struct members_node *node = members_find(&gossip->members, member);
+    return node && members_is_trusted(node) && node->answered &&
+           routes_kind_of(&gossip->members, node) != ROUTES_RELAY;
+}
+
+bool gossip_is_lossy(const struct gossip *gossip)
+{
+    return routes_is_lossy(&gossip->members.routes, gossip->now_ms);
 }
 
 bool gossip_is_settled(const struct gossip *gossip)

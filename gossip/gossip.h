@@ -16,7 +16,8 @@
 // Probes (gossip/probe.h) detect unresponsive members, the failure detector (gossip/failure_detector.h)
 // declares them dead, rumors (gossip/rumor_queue.h) spread updates, and fingerprints in pings reveal missed
 // updates (gossip/digest_mismatch.h). Of Lifeguard's local health awareness, only one rule is implemented: a
-// node that was suspended or late suspects no one.
+// node that was suspended or late suspects no one. Members that cannot be reached directly are probed over
+// streams or through relays (gossip/routes.h).
 #ifndef GOSSIP_GOSSIP_H
 #define GOSSIP_GOSSIP_H
 
@@ -49,12 +50,19 @@ enum {
 #define GOSSIP_NOT_VOUCHED UINT64_MAX
 #define GOSSIP_FORGET_MS   (UINT64_C(35) * 24 * 3600 * 1000) // how long members that died or left stay listed
 
+// Gets a secret key that only this node and `peer` know, one for each direction: from this node to the peer
+// if `is_sending`, else from the peer to this node. Returns false if the peer's public key is unknown.
+typedef bool gossip_pair_key(void *context, const struct node_id *peer, bool is_sending,
+                             struct hash *ret_key);
+
 struct gossip_options {
     struct node_id self;
     uint8_t seed[RANDOM_SEED_SIZE]; // random seed for this process
     uint64_t probe_interval_ms;     // 0 selects GOSSIP_PROBE_INTERVAL_MS
     uint64_t now_ms;
     int64_t wall_ms;
+    gossip_pair_key *pair_key; // authenticates relayed acks; if NULL, none can be proven
+    void *pair_key_context;
 };
 
 struct gossip *gossip_new(const struct gossip_options *options) WARN_UNUSED;
@@ -67,8 +75,11 @@ void gossip_advance(struct gossip *gossip, uint64_t now_ms, int64_t wall_ms, uin
 uint64_t gossip_deadline_ms(const struct gossip *gossip);
 void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
                     struct bytes packet);
-// Handles a packet received over a stream authenticated as `from`. Only pings and acks are accepted this way.
+// Handles a packet received over a stream authenticated as `from`.
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet);
+// Reports that any message arrived over a stream authenticated as `from`, which is evidence that the member
+// is alive. `via` is the node that relays the stream, or zero. Call before gossip_receive_stream().
+void gossip_stream_active(struct gossip *gossip, const struct node_id *from, const struct node_id *via);
 // Reports that a packet to this node could not be sent (no route, or rejected by the kernel).
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to);
 
@@ -125,6 +136,8 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
 
 // Queues an application rumor (class RUMOR_APP or above). Returns 0, RUMOR_TOO_LARGE or RUMOR_KNOWN.
 int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor);
+// Sends an application rumor once, to one member only. It is dropped if it exceeds a packet.
+void gossip_send_to(struct gossip *gossip, const struct node_id *to, uint8_t class, struct bytes data);
 // Stops gossiping individual updates for a few rounds and syncs with random peers instead. Call when too many
 // updates arrive at once.
 void gossip_flood(struct gossip *gossip);
@@ -166,6 +179,13 @@ const struct members *gossip_members(const struct gossip *gossip);
 const struct members_node *gossip_find(const struct gossip *gossip, const struct node_id *id);
 // Returns the age of the last known ack from `node`, or GOSSIP_NOT_VOUCHED if there is no recent one.
 uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node *node);
+// Returns true if `member` answers this node's probes only through another member, and sets *ret_relay to
+// that member, which is then live. Returns false if the direct path works or no relay is known.
+bool gossip_relay_hint(const struct gossip *gossip, const struct node_id *member, struct node_id *ret_relay);
+// Returns true if `member` is alive and answers this node's probes without a relay, by datagram or stream.
+bool gossip_is_direct(const struct gossip *gossip, const struct node_id *member);
+// Returns true if probes have recently needed retries, so that replies over streams may be seconds late.
+bool gossip_is_lossy(const struct gossip *gossip);
 bool gossip_is_settled(const struct gossip *gossip);
 // Returns true if some peer's digest of `what` has equalled ours since this process started or resumed.
 bool gossip_was_equal(const struct gossip *gossip, enum gossip_what what);

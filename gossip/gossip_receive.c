@@ -95,7 +95,7 @@ static void handle_ack(struct gossip *gossip, const struct packet_builder_target
 {
     struct detector_ack info = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
     if (!probe_acked(&gossip->probe, &peer->node, ack->sequence, &info.ping) &&
-        !relay_acked(gossip, &peer->node, ack->sequence, &info.ping))
+        !relay_acked(gossip, &peer->node, ack, &info.ping))
         return; // the ack matches no pending ping
     struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node && node->state == MEMBERS_DEAD)
@@ -109,82 +109,104 @@ static void handle_ack(struct gossip *gossip, const struct packet_builder_target
 static void handle_stream_ack(struct gossip *gossip, const struct packet_builder_target *peer,
                               const struct packet *ack)
 {
-    uint64_t sent_ms;
+    struct probe_success ping;
     struct members_node *node = members_find(&gossip->members, &peer->node);
-    if (!probe_stream_acked(&gossip->probe, &peer->node, ack->sequence, &sent_ms) || !node)
+    bool is_awaited = probe_find(&gossip->probe, ack->sequence) != NULL;
+    if ((!probe_stream_acked(&gossip->probe, &peer->node, ack->sequence, &ping.sent_ms) &&
+         !relay_acked(gossip, &peer->node, ack, &ping)) ||
+        !node)
         return;
     if (node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch);
-    detector_stream_acked(gossip, node, sent_ms);
+    detector_stream_acked(gossip, node, ping.sent_ms, is_awaited);
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
 static void handle_relayed(struct gossip *gossip, const struct packet_builder_target *peer,
                            const struct packet *relayed)
 {
+    const struct probe_pending *pending = probe_find(&gossip->probe, relayed->sequence);
+    struct members_node *node = pending ? members_find(&gossip->members, &pending->target) : NULL;
+    struct members_node *helper = members_find(&gossip->members, &peer->node);
     struct node_id target;
-    if (!probe_relayed(&gossip->probe, &peer->node, relayed->sequence, &target))
+    struct bytes digest;
+    if (!node || !helper || helper == node)
         return;
-    gossip->failures = 0;
-    struct members_node *node = members_find(&gossip->members, &target);
-    if (node)
-        detector_vouched(gossip, node, &peer->node, 0);
+    helper->evidence_ms = gossip->now_ms;
+    if (relay_is_proven(gossip, &node->id, relayed)) {
+        uint64_t sent_ms = pending->sent_ms;
+        probe_proven(&gossip->probe, relayed->sequence);
+        detector_relayed(gossip, node, &helper->id, sent_ms);
+    } else if (!node->answered && probe_relayed(&gossip->probe, &helper->id, relayed->sequence, &target)) {
+        // A member that has never answered may not have our key yet, so the helper's word has to do.
+        gossip->failures = 0;
+        detector_vouched(gossip, node, &helper->id, 0);
+    }
+    if (helper->route.is_relay && packet_find_item(relayed->items, PACKET_DIGEST, &digest))
+        mismatch_compare_digest(gossip, &helper->id, digest);
 }
 
 static void handle_nack(struct gossip *gossip, const struct packet_builder_target *peer,
                         const struct packet *nack)
 {
-    struct packet_item item = {0};
-    struct bytes items = nack->items;
-    bool is_signed = packet_next_item(&items, &item) && item.class == RUMOR_SUSPICION;
-    probe_nacked(&gossip->probe, &peer->node, nack->sequence, is_signed ? item.data : (struct bytes){0});
+    struct bytes suspicion = {0};
+    (void)packet_find_item(nack->items, RUMOR_SUSPICION, &suspicion);
+    probe_nacked(&gossip->probe, &peer->node, nack->sequence, suspicion);
 }
 
-void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
+static void handle_packet(struct gossip *gossip, const struct packet_builder_target *peer, struct bytes bytes)
 {
-    struct packet_builder_target peer = {.node = *from, .over_stream = true};
     struct packet packet;
-    if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
+    struct bytes unused;
+    struct members_node *node = members_find(&gossip->members, &peer->node);
+    if (packet_decode(bytes, &packet) != 0 || node_id_equal(&peer->node, &gossip->members.self))
         return;
-    if (packet.type == PACKET_PING)
-        handle_ping(gossip, &peer, &packet);
-    else if (packet.type == PACKET_ACK)
-        handle_stream_ack(gossip, &peer, &packet);
-    else
-        return;
-    handle_items(gossip, from, packet.items);
-}
-
-void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
-                    struct bytes bytes)
-{
-    struct packet_builder_target peer = {.node = *from, .address = *address};
-    struct packet packet;
-    struct members_node *node = members_find(&gossip->members, from);
-    if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
-        return;
-    if (node)
-        node->source = *address;
+    if (!peer->over_stream)
+        gossip->members.routes.datagram_ms = gossip->now_ms;
+    if (node && !peer->over_stream)
+        node->source = peer->address;
+    if (node && (packet.type == PACKET_PING || packet.type == PACKET_ACK || packet.type == PACKET_PING_REQ))
+        node->route.is_dependent = packet_find_item(packet.items, PACKET_DEPENDS, &unused);
     switch (packet.type) {
     case PACKET_PING:
-        handle_ping(gossip, &peer, &packet);
+        handle_ping(gossip, peer, &packet);
         break;
     case PACKET_ACK:
-        handle_ack(gossip, &peer, &packet);
+        (peer->over_stream ? handle_stream_ack : handle_ack)(gossip, peer, &packet);
         break;
     case PACKET_PING_REQ:
-        relay_begin(gossip, from, address, &packet);
+        relay_begin(gossip, peer, &packet);
         break;
     case PACKET_RELAYED:
-        handle_relayed(gossip, &peer, &packet);
+        handle_relayed(gossip, peer, &packet);
         break;
     case PACKET_NACK:
-        handle_nack(gossip, &peer, &packet);
+        handle_nack(gossip, peer, &packet);
         // A suspicion that arrives in a NACK (the reply that an indirect ping failed) is not applied here. It
         // is applied later, and only if the whole probe fails.
         return;
     case PACKET_RUMORS:
         break;
     }
-    handle_items(gossip, from, packet.items);
+    handle_items(gossip, &peer->node, packet.items);
+}
+
+void gossip_stream_active(struct gossip *gossip, const struct node_id *from, const struct node_id *via)
+{
+    struct members_node *node = members_find(&gossip->members, from);
+    if (!node || members_is_self(&gossip->members, node))
+        return;
+    node->evidence_ms = gossip->members.routes.stream_ms = gossip->now_ms;
+    node->route.link_via = *via;
+}
+
+void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet)
+{
+    handle_packet(gossip, &(struct packet_builder_target){.node = *from, .over_stream = true}, packet);
+}
+
+void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
+                    struct bytes packet)
+{
+    handle_packet(gossip, &(struct packet_builder_target){.node = *from, .address = *address}, packet);
 }

@@ -14,7 +14,7 @@ static const bool allowed[MEMBERS_STATE_COUNT][MEMBERS_STATE_COUNT] = {
 
 void members_init(struct members *members, const struct node_id *self, uint64_t now_ms)
 {
-    *members = (struct members){.self = *self};
+    *members = (struct members){.self = *self, .routes.datagram_ms = now_ms};
     struct members_node *node = members_add(members, self, now_ms);
     node->confirmed = true;
     node->contact_ms = now_ms;

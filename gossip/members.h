@@ -2,8 +2,8 @@
 //
 // Members are sorted by id, so all nodes iterate alike. States are decided locally; a member's signed claims
 // about itself arrive through gossip/member_claims.h. Two flags are separate from the state. `answered` means
-// that the member has acknowledged one of our pings since this process started or resumed. `confirmed`
-// also accepts a recent ack reported by a trusted member. Only members that have answered can be
+// that the member has acknowledged one of our probes, by any route, since this process started or resumed.
+// `confirmed` also accepts a recent ack reported by a trusted member. Only members that have answered can be
 // suspected, and only confirmed members count as owners or replicas.
 //
 //            signed suspicion                              suspicion timer expires
@@ -23,6 +23,7 @@
 
 #include "gossip/clock_offset.h"
 #include "gossip/roundtrip_estimate.h"
+#include "gossip/routes.h"
 #include "gossip/suspicion_timeout.h"
 #include "gossip/timers.h"
 #include "proto/peer/gossip_packet.h"
@@ -89,6 +90,10 @@ struct members_node {
     uint64_t small_mtu_ms;  // time until which only small packets are sent, or 0 if the MTU is fine
     bool is_mtu_test;       // the next ping is padded to test the path MTU
     unsigned stream_acks;   // consecutive acks that arrived over a stream instead of UDP; for display only
+    struct routes_member route;
+    // Time of the last traffic that shows that the member both hears and sends: an ack, or data on a stream.
+    // Other datagrams do not show this, since a node that receives nothing keeps sending them.
+    uint64_t evidence_ms;
     struct roundtrip roundtrip;
     struct clock_offset clock;
     uint64_t clock_since_ms; // pings sent before this time are not used as clock samples
@@ -119,6 +124,7 @@ struct members {
     size_t changes_capacity;
     uint64_t digest;
     struct timers timers;
+    struct routes routes;
 };
 
 // Initializes the member list with this node as its only member, known to be alive.

@@ -28,6 +28,17 @@ struct packet_summary packet_builder_summary(const struct gossip *gossip)
     return summary;
 }
 
+bool packet_builder_route(const struct gossip *gossip, const struct members_node *node,
+                          struct packet_builder_target *ret_target)
+{
+    struct packet_builder_target target = {
+        .node = node->id, .over_stream = routes_kind_of(&gossip->members, node) == ROUTES_STREAM};
+    if (!members_address(node, &target.address))
+        return false;
+    *ret_target = target;
+    return true;
+}
+
 static uint8_t vouch_of(const struct gossip *gossip, const struct node_id *about)
 {
     const struct members_node *node = members_find(&gossip->members, about);
@@ -82,6 +93,13 @@ static void draft_add_load(struct draft *draft)
         draft_add(draft, PACKET_PADDING, bytes_of(&draft->gossip->load, 1));
 }
 
+static void draft_add_dependence(struct draft *draft)
+{
+    const struct members_node *node = members_find(&draft->gossip->members, &draft->to.node);
+    if (node && node->route.is_relay)
+        draft_add(draft, PACKET_DEPENDS, (struct bytes){0});
+}
+
 static void draft_add_alive(struct draft *draft, const struct node_id *about, struct bytes envelope)
 {
     CLEANUP(buffer_deinit) struct buffer item = {0};
@@ -129,11 +147,13 @@ static void draft_send(struct draft *draft)
 }
 
 // Returns true if rumors may be sent to the member: it has acknowledged a ping at its address, or a trusted
-// member reports that it is alive. An unverified address only gets pings.
+// member reports that it is alive. An unverified address only gets pings, and so does a member that is
+// reached only through a relay.
 static bool accepts_rumors(const struct members *members, const struct members_node *node)
 {
-    return members_is_live(node) && !members_is_self(members, node) &&
-           (node->reached.ip_size || (node->confirmed && !node->answered));
+    enum routes_kind route = routes_kind_of(members, node);
+    return members_is_live(node) && !members_is_self(members, node) && route != ROUTES_RELAY &&
+           (node->reached.ip_size || (node->confirmed && (!node->answered || route == ROUTES_STREAM)));
 }
 
 // Adds queued gossip messages (rumors) to the packet. If the receiver is suspected of being dead, also adds
@@ -143,7 +163,9 @@ static void draft_piggyback(struct draft *draft, const struct members_node *node
 {
     if (node->accusation_count)
         draft_add(draft, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
-    if (accepts_rumors(&draft->gossip->members, node) || (draft->to.over_stream && members_is_live(node)))
+    const struct members *members = &draft->gossip->members;
+    bool is_usable = accepts_rumors(members, node) && routes_kind_of(members, node) == ROUTES_DATAGRAM;
+    if (draft->to.over_stream ? members_is_live(node) : is_usable)
         draft_add_rumors(draft, false);
 }
 
@@ -161,6 +183,9 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     if (is_mtu_probe)
         draft.size_max = PACKET_SIZE_MAX;
     draft_add_load(&draft);
+    draft_add_dependence(&draft);
+    if (target->challenge.size)
+        draft_add(&draft, PACKET_CHALLENGE, target->challenge);
     // Include our alive record, because the peer may not know this node or its address.
     if (draft.packet.is_full && self->record.size)
         draft_add_alive(&draft, &self->id, buffer_view(&self->record));
@@ -190,6 +215,10 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
     draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
     draft.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
     draft_add_load(&draft);
+    draft_add_dependence(&draft);
+    struct packet_fingerprint proof;
+    if (relay_prove(gossip, ping, &proof))
+        draft_add(&draft, PACKET_PROOF, bytes_of(proof.b, sizeof proof.b));
     // The ping may come from a clone (a second machine with the same key), which gossip does not reach.
     // Include the newest record signed with that key, so that a clone can detect the other machine.
     bool sends_claim = node && node->record.size && draft.packet.is_full;
@@ -207,6 +236,9 @@ void packet_builder_send(struct gossip *gossip, const struct packet_builder_targ
                          const struct packet *packet, struct bytes suspicion)
 {
     struct draft draft = {.gossip = gossip, .to = *target, .packet = *packet};
+    buffer_add(&draft.items, packet->items.data, packet->items.size);
+    if (packet->type == PACKET_PING_REQ)
+        draft_add_dependence(&draft);
     if (suspicion.size)
         draft_add(&draft, RUMOR_SUSPICION, suspicion);
     draft_send(&draft);
@@ -227,11 +259,17 @@ static void send_item(struct gossip *gossip, const struct packet_builder_target 
     draft_send(&draft);
 }
 
+void packet_builder_send_alive(struct gossip *gossip, const struct packet_builder_target *target,
+                               const struct members_node *about)
+{
+    send_item(gossip, target, RUMOR_ALIVE, buffer_view(&about->record));
+}
+
 void packet_builder_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
                               struct bytes envelope)
 {
-    struct packet_builder_target target = {.node = node->id};
-    if (members_address(node, &target.address))
+    struct packet_builder_target target;
+    if (packet_builder_route(gossip, node, &target))
         send_item(gossip, &target, class, envelope);
 }
 
@@ -247,7 +285,7 @@ void packet_builder_correct(struct gossip *gossip, const struct node_id *to, con
     struct packet_builder_target target = {.node = node->id, .address = node->source};
     bool use_source = node == about && node->source.ip_size;
     node->corrected_ms = gossip->now_ms;
-    if (use_source || members_address(node, &target.address))
+    if (use_source || packet_builder_route(gossip, node, &target))
         send_item(gossip, &target, about->state == MEMBERS_LEFT ? RUMOR_LEAVE : RUMOR_ALIVE,
                   buffer_view(&about->record));
 }
@@ -298,8 +336,8 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
 static bool send_rumors(struct gossip *gossip, const struct members_node *node)
 {
     for (size_t i = 0; i < PACKET_BUILDER_PACKET_COUNT_MAX; i++) {
-        struct draft draft = {.gossip = gossip, .to = {.node = node->id}, .packet = {.type = PACKET_RUMORS}};
-        bool has_address = members_address(node, &draft.to.address);
+        struct draft draft = {.gossip = gossip, .packet = {.type = PACKET_RUMORS}};
+        bool has_address = packet_builder_route(gossip, node, &draft.to);
         if (!has_address || !draft_add_rumors(&draft, i > 0)) {
             buffer_deinit(&draft.items);
             return false;
@@ -309,10 +347,43 @@ static bool send_rumors(struct gossip *gossip, const struct members_node *node)
     return true;
 }
 
+// Sends a member the rumors that are newer than those forwarded to it before. What does not fit into
+// PACKET_BUILDER_FORWARD_COUNT_MAX packets is left to random gossip and anti-entropy.
+static void forward_rumors(struct gossip *gossip, struct members_node *node)
+{
+    struct draft draft = {.gossip = gossip, .packet = {.type = PACKET_RUMORS}};
+    size_t sent = 0;
+    if (!packet_builder_route(gossip, node, &draft.to))
+        return;
+    for (size_t i = 0; i < gossip->rumors.count && sent < PACKET_BUILDER_FORWARD_COUNT_MAX; i++) {
+        const struct rumor *rumor = gossip->rumors.index[i];
+        if (rumor->serial <= node->route.rumor_serial || !rumor_is_for(rumor, &node->id))
+            continue;
+        if (draft.items.size && rumor_wire_size(rumor) > draft_space(&draft)) {
+            draft_send(&draft);
+            sent++;
+        }
+        draft_put(&draft, rumor);
+    }
+    if (draft.items.size)
+        draft_send(&draft);
+    node->route.rumor_serial = gossip->rumors.serial;
+}
+
+static void forward_all(struct gossip *gossip)
+{
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if ((node->route.is_relay || node->route.is_dependent) && accepts_rumors(&gossip->members, node))
+            forward_rumors(gossip, node);
+    }
+}
+
 bool packet_builder_round(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
     bool has_more = false;
+    forward_all(gossip);
     size_t count =
         bootstrap_left_ms(gossip) ? choose_introducers(gossip, chosen) : choose_members(gossip, chosen);
     for (size_t i = 0; i < count; i++)

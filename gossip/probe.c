@@ -114,16 +114,69 @@ void probe_lag(struct probe *probe, uint64_t lag_ms, uint64_t now_ms)
     probe->lag_since_ms = now_ms;
 }
 
-static uint64_t direct_ms(const struct probe *probe, const struct members_node *node, enum probe_kind kind)
+// Returns the extra time that an ack from the member may need because it comes over a stream.
+static uint64_t stream_ms(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
 {
-    uint64_t wait_ms = kind == PROBE_CONTACT ? interval_ms(probe, node) : probe_timeout_ms(probe, node);
-    return wait_ms + PROBE_LAG_FACTOR * probe->lag_ms;
+    return routes_needs_stream(probe->members, node) ? routes_stream_delay_ms(&probe->members->routes, now_ms)
+                                                     : 0;
 }
 
-static uint64_t indirect_ms(const struct probe *probe, const struct members_node *node)
+static uint64_t direct_ms(const struct probe *probe, const struct members_node *node, enum probe_kind kind,
+                          uint64_t now_ms)
+{
+    uint64_t wait_ms = kind == PROBE_CONTACT ? interval_ms(probe, node) : probe_timeout_ms(probe, node);
+    return wait_ms + stream_ms(probe, node, now_ms) / 4 + PROBE_LAG_FACTOR * probe->lag_ms;
+}
+
+static uint64_t indirect_ms(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
 {
     uint64_t wait_ms = MAX_OF(3 * probe_timeout_ms(probe, node), (uint64_t)PROBE_INDIRECT_MS_MIN);
-    return MIN_OF(wait_ms, interval_ms(probe, node) / 2) + PROBE_LAG_FACTOR * probe->lag_ms;
+    wait_ms = MIN_OF(wait_ms, interval_ms(probe, node) / 2);
+    if (probe->members->routes.has_relay && routes_is_lossy(&probe->members->routes, now_ms))
+        wait_ms *= PROBE_LOSSY_FACTOR;
+    return wait_ms + stream_ms(probe, node, now_ms) + PROBE_LAG_FACTOR * probe->lag_ms;
+}
+
+static void ask_helper(struct probe *probe, const struct probe_pending *pending, const struct node_id *helper,
+                       uint64_t wait_ms)
+{
+    struct probe_action *action = action_add(probe, pending, PROBE_PING_REQ);
+    action->helper = *helper;
+    action->wait_ms = (uint16_t)MIN_OF(wait_ms, (uint64_t)UINT16_MAX);
+}
+
+void probe_add_helper(struct probe *probe, const struct node_id *target, const struct node_id *helper,
+                      uint64_t now_ms)
+{
+    struct probe_pending *pending = find_target(probe, target);
+    if (!pending || pending->helper_count == PROBE_HELPER_COUNT || node_id_equal(helper, target) ||
+        node_id_is_among(helper, pending->helpers, pending->helper_count))
+        return;
+    pending->helpers[pending->helper_count++] = *helper;
+    ask_helper(probe, pending, helper, MAX_OF(pending->deadline_ms, now_ms + 1) - now_ms);
+}
+
+static void ping_over_stream(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
+{
+    if (pending->streamed_ms)
+        return;
+    pending->streamed_ms = now_ms;
+    action_add(probe, pending, PROBE_STREAM);
+}
+
+// Pings the member by the route that is expected to work, if that is not a direct datagram. A node that needs
+// a relay for some members expects to need it for those that have not answered yet.
+static void use_route(struct probe *probe, struct probe_pending *pending, const struct members_node *node,
+                      uint64_t now_ms)
+{
+    enum routes_kind route = routes_kind_of(probe->members, node);
+    bool is_unknown = !node->answered && !node->reached.ip_size && probe->members->routes.has_relay;
+    struct node_id helper;
+    if (route == ROUTES_STREAM)
+        ping_over_stream(probe, pending, now_ms);
+    if ((route == ROUTES_RELAY || is_unknown) &&
+        routes_choose_helpers(probe->members, node, probe->random, &helper, 1))
+        probe_add_helper(probe, &node->id, &helper, now_ms);
 }
 
 // Returns true if a probe of `target` is pending. An unanswered ping to a dead member (PROBE_CONTACT) is
@@ -153,27 +206,12 @@ void probe_start(struct probe *probe, struct members_node *node, enum probe_kind
         .sequence = probe_next_sequence(probe),
         .sent_ms = time.now_ms,
         .sent_wall_ms = time.wall_ms,
-        .deadline_ms = time.now_ms + direct_ms(probe, node, kind),
+        .deadline_ms = time.now_ms + direct_ms(probe, node, kind, time.now_ms),
         .pinged = {address},
     };
     node->attempts++;
     action_add(probe, pending, PROBE_PING)->address = address;
-}
-
-// Picks up to three random members that are known to be alive, to ping the target on our behalf.
-static void choose_helpers(struct probe *probe, struct probe_pending *pending)
-{
-    size_t seen = 0;
-    for (size_t i = 0; i < probe->members->count; i++) {
-        const struct members_node *node = probe->members->nodes[i];
-        if (!members_is_trusted(node) || members_is_self(probe->members, node) || !node->reached.ip_size ||
-            node_id_equal(&node->id, &pending->target))
-            continue;
-        uint64_t place = random_slot(probe->random, seen++, PROBE_HELPER_COUNT);
-        if (place < PROBE_HELPER_COUNT)
-            pending->helpers[place] = node->id;
-    }
-    pending->helper_count = MIN_OF(seen, (size_t)PROBE_HELPER_COUNT);
+    use_route(probe, pending, node, time.now_ms);
 }
 
 // Repeats the ping at another address: the source of the member's last datagram (which may differ because of
@@ -194,14 +232,6 @@ static void ping_again(struct probe *probe, struct probe_pending *pending, const
     action->is_retry = true;
 }
 
-static void ping_over_stream(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
-{
-    if (pending->streamed_ms)
-        return;
-    pending->streamed_ms = now_ms;
-    action_add(probe, pending, PROBE_STREAM);
-}
-
 void probe_stream(struct probe *probe, const struct node_id *target, uint64_t now_ms)
 {
     struct probe_pending *pending = find_target(probe, target);
@@ -213,7 +243,7 @@ static void start_indirect(struct probe *probe, struct probe_pending *pending, u
 {
     const struct members_node *node = members_find(probe->members, &pending->target);
     pending->is_indirect = true;
-    uint64_t wait_ms = node ? indirect_ms(probe, node) : 0;
+    uint64_t wait_ms = node ? indirect_ms(probe, node, now_ms) : 0;
     pending->deadline_ms = now_ms + wait_ms;
     if (!node)
         return;
@@ -221,23 +251,69 @@ static void start_indirect(struct probe *probe, struct probe_pending *pending, u
         ping_again(probe, pending, node);
         return;
     }
-    choose_helpers(probe, pending);
-    for (size_t i = 0; i < pending->helper_count; i++) {
-        struct probe_action *action = action_add(probe, pending, PROBE_PING_REQ);
-        action->helper = pending->helpers[i];
-        action->wait_ms = (uint16_t)MIN_OF(wait_ms, (uint64_t)UINT16_MAX);
-    }
+    pending->helper_count =
+        routes_choose_helpers(probe->members, node, probe->random, pending->helpers, PROBE_HELPER_COUNT);
+    for (size_t i = 0; i < pending->helper_count; i++)
+        ask_helper(probe, pending, &pending->helpers[i], wait_ms);
     ping_again(probe, pending, node);
     ping_over_stream(probe, pending, now_ms);
+    pending->search_ms = node->state == MEMBERS_ALIVE ? now_ms + wait_ms / 2 : 0;
+    if (routes_find_relay(probe->members, node))
+        pending->repeat_ms = now_ms + PROBE_TIMEOUT_MS_MIN;
 }
 
-static void fail_probe(struct probe *probe, struct probe_pending *pending)
+// Asks the target's relay again. It may be the only helper, and each try fails if one of four datagrams is
+// lost.
+static void repeat_request(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
+{
+    const struct members_node *node = members_find(probe->members, &pending->target);
+    const struct members_node *relay = node ? routes_find_relay(probe->members, node) : NULL;
+    pending->repeat_ms = 0;
+    if (!relay || routes_needs_stream(probe->members, node))
+        return;
+    ask_helper(probe, pending, &relay->id, 0);
+    pending->repeat_ms = now_ms + PROBE_TIMEOUT_MS_MIN;
+}
+
+// Asks the members that are not helpers yet to ping the target, starting at a random one. They reply only if
+// the target answers. The probe is extended to leave them two round trips.
+static void search_relay(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
+{
+    const struct members *members = probe->members;
+    const struct members_node *target = members_find(members, &pending->target);
+    uint64_t cost_ms = PROBE_SEARCH_INTERVALS * probe->interval_ms;
+    size_t first = (size_t)random_below(probe->random, members->count), asked = 0;
+    pending->search_ms = 0;
+    if (!target || probe->searched_ms > now_ms + (PROBE_SEARCH_BURST - 1) * cost_ms)
+        return;
+    for (size_t i = 0; i < members->count && asked < PROBE_SEARCH_COUNT_MAX; i++) {
+        const struct members_node *node = members->nodes[(first + i) % members->count];
+        if (!routes_can_help(members, node, target) ||
+            node_id_is_among(&node->id, pending->helpers, pending->helper_count))
+            continue;
+        ask_helper(probe, pending, &node->id, 0);
+        asked++;
+    }
+    if (!asked)
+        return;
+    probe->searched_ms = MAX_OF(probe->searched_ms, now_ms) + cost_ms;
+    pending->deadline_ms = MAX_OF(pending->deadline_ms, now_ms + indirect_ms(probe, target, now_ms) * 2 / 3);
+}
+
+// Keeps the probe's ping over a stream, if there was one, so that its ack still counts after the probe.
+static void keep_late(struct probe *probe, const struct probe_pending *pending)
 {
     if (pending->streamed_ms)
         probe->late[probe->late_next++ % PROBE_LATE_COUNT_MAX] =
             (struct probe_late){pending->target, pending->sequence, pending->streamed_ms};
+}
+
+static void fail_probe(struct probe *probe, struct probe_pending *pending)
+{
+    keep_late(probe, pending);
     struct probe_action *action = action_add(probe, pending, PROBE_FAILED);
     action->probe = pending->kind;
+    action->sent_ms = pending->sent_ms;
     memcpy(action->suspicions, pending->suspicions, sizeof action->suspicions);
     action->suspicion_count = pending->suspicion_count;
     pending->suspicion_count = 0; // the action now owns the suspicion buffers
@@ -249,6 +325,10 @@ static void time_out(struct probe *probe, uint64_t now_ms)
     for (size_t i = 0; i < probe->pending_count;) {
         struct probe_pending *pending = &probe->pending[i];
         if (pending->deadline_ms > now_ms) {
+            if (pending->repeat_ms && pending->repeat_ms <= now_ms)
+                repeat_request(probe, pending, now_ms);
+            if (pending->search_ms && pending->search_ms <= now_ms)
+                search_relay(probe, pending, now_ms);
             i++;
         } else if (!pending->is_indirect && pending->kind != PROBE_CONTACT) {
             start_indirect(probe, pending, now_ms);
@@ -321,8 +401,11 @@ void probe_tick(struct probe *probe, struct probe_time time)
 uint64_t probe_deadline_ms(const struct probe *probe)
 {
     uint64_t deadline_ms = probe->next_ms;
-    for (size_t i = 0; i < probe->pending_count; i++)
-        deadline_ms = MIN_OF(deadline_ms, probe->pending[i].deadline_ms);
+    for (size_t i = 0; i < probe->pending_count; i++) {
+        const struct probe_pending *pending = &probe->pending[i];
+        deadline_ms = MIN_OF(deadline_ms, pending->search_ms ? pending->search_ms : pending->deadline_ms);
+        deadline_ms = MIN_OF(deadline_ms, pending->repeat_ms ? pending->repeat_ms : UINT64_MAX);
+    }
     return deadline_ms;
 }
 
@@ -331,9 +414,12 @@ void probe_extend(struct probe *probe, uint64_t now_ms)
     for (size_t i = 0; i < probe->pending_count; i++) {
         struct probe_pending *pending = &probe->pending[i];
         const struct members_node *node = members_find(probe->members, &pending->target);
-        if (node && now_ms - pending->sent_ms < PROBE_EXTEND_MS)
-            pending->deadline_ms = now_ms + (pending->is_indirect ? indirect_ms(probe, node)
-                                                                  : direct_ms(probe, node, pending->kind));
+        if (!node || now_ms - pending->sent_ms >= PROBE_EXTEND_MS)
+            continue;
+        uint64_t wait_ms = pending->is_indirect ? indirect_ms(probe, node, now_ms)
+                                                : direct_ms(probe, node, pending->kind, now_ms);
+        pending->deadline_ms = now_ms + wait_ms;
+        pending->search_ms = pending->search_ms ? now_ms + wait_ms / 2 : 0;
     }
 }
 
@@ -349,7 +435,7 @@ void probe_cancel_all(struct probe *probe, uint64_t now_ms)
 void probe_send_failed(struct probe *probe, const struct node_id *target, uint64_t now_ms)
 {
     struct probe_pending *pending = find_target(probe, target);
-    if (pending && !pending->is_indirect)
+    if (pending && !pending->is_indirect && !pending->helper_count && !pending->streamed_ms)
         pending->deadline_ms = now_ms;
 }
 
@@ -406,6 +492,19 @@ bool probe_stream_acked(struct probe *probe, const struct node_id *from, uint32_
         return true;
     }
     return false;
+}
+
+const struct probe_pending *probe_find(const struct probe *probe, uint32_t sequence)
+{
+    return find_sequence(probe, sequence);
+}
+
+void probe_proven(struct probe *probe, uint32_t sequence)
+{
+    struct probe_pending *pending = find_sequence(probe, sequence);
+    assert(pending);
+    keep_late(probe, pending);
+    pending_drop(probe, pending);
 }
 
 bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t sequence,

@@ -9,6 +9,10 @@
 // failure. A member that has never answered may still be starting, so its first timeout causes only one more
 // ping. When the local event loop lags, timeouts are extended, since peers may share the busy machine.
 //
+// A member that is known to answer only over a stream or through a relay (gossip/routes.h) is pinged that way
+// together with the direct ping. If three helpers find nothing, the probe searches for a relay by asking all
+// members, because the only node that reaches the target may be one among many. Searches are rate limited.
+//
 // Besides the regular round there are checks (immediate probes of unconfirmed, moved or doubtful members) and
 // contacts (a single ping to a dead member).
 //
@@ -21,12 +25,16 @@
 
 enum {
     PROBE_HELPER_COUNT = 3,
+    PROBE_SEARCH_COUNT_MAX = 128, // members asked in one search for a relay
+    PROBE_SEARCH_INTERVALS = 5,   // one search is allowed per this many probe intervals,
+    PROBE_SEARCH_BURST = 4,       // and this many may be saved up
+    PROBE_LOSSY_FACTOR = 3,     // while packets are being lost, a relay is asked for this many times as long
     PROBE_TIMEOUT_MS_MIN = 100, // lower bound of the direct ping timeout
     PROBE_INDIRECT_MS_MIN = 300,
     PROBE_PENDING_COUNT_MAX = 4096,
-    // A ping sent over a stream may be answered after its probe has failed. This many such pings are
+    // A ping sent over a stream may be answered after its probe has ended. This many such pings are
     // remembered, so that their late acks still count.
-    PROBE_LATE_COUNT_MAX = 16,
+    PROBE_LATE_COUNT_MAX = 32,
     PROBE_LAG_FACTOR = 8,     // timeouts are extended by this multiple of the local event loop lag
     PROBE_LAG_HALF_MS = 1000, // the recorded event loop lag is halved after this time
     // Probes older than this get no extra time when our event loop lags, so that a lagging node still detects
@@ -46,6 +54,8 @@ struct probe_pending {
     uint64_t sent_ms;
     int64_t sent_wall_ms;
     uint64_t deadline_ms; // end of the current phase (direct or indirect)
+    uint64_t search_ms;   // time at which to search for a relay, or 0 if no search is planned
+    uint64_t repeat_ms;   // time at which to ask the target's relay again, or 0
     struct address pinged[2];
     struct node_id helpers[PROBE_HELPER_COUNT];
     size_t helper_count;
@@ -61,9 +71,10 @@ struct probe_action {
     struct node_id target;
     struct node_id helper;  // for PROBE_PING_REQ
     uint32_t sequence;      // for PROBE_PING, PROBE_PING_REQ and PROBE_STREAM
-    uint16_t wait_ms;       // for PROBE_PING_REQ: how long we wait for the member that pings on our behalf
+    uint16_t wait_ms;       // for PROBE_PING_REQ: how long we wait for the helper, or 0 for no NACK
     struct address address; // for PROBE_PING
     bool is_retry;          // for PROBE_PING: this ping is a retry and must be sent as a small packet
+    uint64_t sent_ms;       // for PROBE_FAILED: when the probe began
     enum probe_kind probe;  // for PROBE_FAILED: kind of the failed probe
     struct buffer suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
     size_t suspicion_count;
@@ -82,6 +93,7 @@ struct probe {
     uint32_t sequence;
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
+    uint64_t searched_ms;          // the searches so far have used up the allowance until this time
     struct node_id *order;         // owned; shuffled probe order of the current round
     size_t order_count;
     size_t order_capacity;
@@ -135,6 +147,10 @@ void probe_send_failed(struct probe *probe, const struct node_id *target, uint64
 
 // Repeats the pending probe of `target`, if any, over a stream. Called when the member pings us that way.
 void probe_stream(struct probe *probe, const struct node_id *target, uint64_t now_ms);
+// Asks `helper` to ping the target of the pending probe too. Does nothing if there is no such probe or it has
+// all its helpers.
+void probe_add_helper(struct probe *probe, const struct node_id *target, const struct node_id *helper,
+                      uint64_t now_ms);
 
 struct probe_success {
     uint64_t sent_ms;
@@ -154,8 +170,13 @@ bool probe_acked(struct probe *probe, const struct node_id *from, uint32_t seque
 // ping.
 bool probe_stream_acked(struct probe *probe, const struct node_id *from, uint32_t sequence,
                         uint64_t *ret_sent_ms);
-// Handles a report that the target answered a ping that `from` sent on our behalf. Returns true and sets
-// *ret_target if we had asked `from` to do so.
+// Returns the pending probe with this sequence number, or NULL. The pointer is valid until a probe starts or
+// ends.
+const struct probe_pending *probe_find(const struct probe *probe, uint32_t sequence);
+// Ends the pending probe with this sequence number, because a relay has delivered the target's proven ack.
+void probe_proven(struct probe *probe, uint32_t sequence);
+// Handles an unproven report that the target answered a ping that `from` sent on our behalf. Returns true,
+// ends the probe and sets *ret_target if `from` is one of the probe's helpers.
 bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t sequence,
                    struct node_id *ret_target);
 // Handles a NACK, which says that the target did not answer a ping that `from` sent on our behalf.

@@ -217,7 +217,7 @@ unsigned rumor_sends_needed(size_t live_count)
     return (unsigned)MIN_OF((size_t)sends, 3 * MAX_OF(live_count, (size_t)2) - 3);
 }
 
-static bool is_for(const struct rumor *rumor, const struct node_id *to)
+bool rumor_is_for(const struct rumor *rumor, const struct node_id *to)
 {
     if (node_id_equal(&rumor->source, to))
         return false;
@@ -233,7 +233,7 @@ struct pick {
     size_t chosen;
 };
 
-static size_t rumor_wire_size(const struct rumor *rumor)
+size_t rumor_wire_size(const struct rumor *rumor)
 {
     return PACKET_ITEM_OVERHEAD_SIZE + rumor->data.size + (rumor->class == RUMOR_ALIVE);
 }
@@ -260,7 +260,7 @@ static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve
         struct rumor *older = NULL;
         for (struct rumor *rumor = pick->rumors->lists[group][sends].newest; rumor; rumor = older) {
             older = rumor->older;
-            if (rumor->pick == pick->rumors->picks || !is_for(rumor, &pick->plan->to))
+            if (rumor->pick == pick->rumors->picks || !rumor_is_for(rumor, &pick->plan->to))
                 continue;
             if (rumor_wire_size(rumor) + reserve_bytes <= pick->left_bytes)
                 pick_one(pick, rumor);

@@ -97,6 +97,10 @@ struct hash rumor_key(const struct node_id *about, const struct node_id *by);
 // limited to three sends per other member.
 unsigned rumor_sends_needed(size_t live_count);
 
+// Returns false if `to` has the rumor already, because it sent it or the rumor is its own alive record.
+bool rumor_is_for(const struct rumor *rumor, const struct node_id *to);
+size_t rumor_wire_size(const struct rumor *rumor); // bytes that the rumor takes in a packet
+
 struct rumor_plan {
     struct node_id to;  // the recipient; its own alive record and rumors that came from it are skipped
     size_t space_bytes; // space available for items, including their overhead

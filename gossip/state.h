@@ -25,6 +25,9 @@ struct gossip {
     struct members members;
     struct probe probe;
     struct relays relays;
+    struct hash nonce_key; // secret from which the challenges of indirect probes are derived
+    gossip_pair_key *pair_key;
+    void *pair_key_context;
     struct rumors rumors;
     struct mismatch mismatch;
     struct state_seen seen[STATE_SEEN_COUNT];

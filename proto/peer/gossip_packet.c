@@ -92,6 +92,18 @@ bool packet_next_item(struct bytes *items, struct packet_item *ret_item)
     return true;
 }
 
+bool packet_find_item(struct bytes items, uint8_t class, struct bytes *ret_data)
+{
+    struct packet_item item;
+    while (packet_next_item(&items, &item)) {
+        if (item.class != class)
+            continue;
+        *ret_data = item.data;
+        return true;
+    }
+    return false;
+}
+
 void packet_add_item(struct buffer *items, uint8_t class, struct bytes data)
 {
     assert(data.size <= PACKET_ITEM_SIZE_MAX);

@@ -14,6 +14,8 @@
 //   item     class u8 | size u16 | bytes   repeated to the end of the packet; class 0 is padding
 //
 // Padding is zeros. A padding item of one non-zero byte instead carries the sender's free run slots plus 1.
+// The classes of enum packet_class belong to probing; all others are rumors (gossip/rumor_queue.h). A
+// PING_REQ with a timeout of zero asks for no NACK.
 //
 // The summary holds the digests that nodes compare for anti-entropy. They are usually equal, so a ping
 // carries only an 8-byte hash of them and a matching ack nothing; flag FULL means that the full summary
@@ -50,6 +52,14 @@ enum packet_type {
     PACKET_RELAYED,
     PACKET_NACK,
     PACKET_RUMORS,
+};
+
+enum packet_class {
+    // In a PING_REQ: a nonce of 8 bytes. In the helper's PING: the nonce, then the requester's id.
+    PACKET_CHALLENGE = 4,
+    PACKET_PROOF,   // in an ACK or RELAYED: the target's response to the challenge, 8 bytes
+    PACKET_DIGEST,  // in a RELAYED: the hash of the helper's summary, 8 bytes
+    PACKET_DEPENDS, // empty; in a PING, ACK or PING_REQ: the sender uses the receiver as a relay
 };
 
 struct packet_fingerprint {
@@ -91,6 +101,8 @@ void packet_encode(const struct packet *packet, struct buffer *out);
 
 // Removes the first item from `items`. Returns false if there is none.
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item);
+// Finds the first item of this class. Returns false if there is none.
+bool packet_find_item(struct bytes items, uint8_t class, struct bytes *ret_data);
 void packet_add_item(struct buffer *items, uint8_t class, struct bytes data);
 
 struct packet_fingerprint packet_summary_digest(const struct packet_summary *summary);

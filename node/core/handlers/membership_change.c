@@ -110,8 +110,11 @@ static void apply_directory(struct core *core)
 void fleet_loaded(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
-    struct gossip_options options = {
-        .self = core->self.id, .now_ms = core->self.now_ms, .wall_ms = core->self.clock.system_ms};
+    struct gossip_options options = {.self = core->self.id,
+                                     .now_ms = core->self.now_ms,
+                                     .wall_ms = core->self.clock.system_ms,
+                                     .pair_key = peers_pair_key,
+                                     .pair_key_context = &core->net.peers};
     random_fill(&core->self.random, options.seed, sizeof options.seed);
     fleet->gossip = gossip_new(&options);
     for (size_t i = 0; i < fleet->seed_count; i++)

@@ -366,6 +366,8 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
     stall_on_received(&core->fleet);
+    if (core->fleet.gossip)
+        gossip_stream_active(core->fleet.gossip, &link->node, &link->via);
     if (type == MESSAGE_PATH)
         return handle_path(core, link, body);
     link->message_ms = core->self.now_ms;

@@ -64,6 +64,19 @@ struct peer_state *peers_find(const struct peers *peers, const struct node_id *i
     return peer ? CONTAINER_OF(peer, struct peer_state, datagram) : NULL;
 }
 
+bool peers_pair_key(void *context, const struct node_id *id, bool is_sending, struct hash *ret_key)
+{
+    struct peers *peers = context;
+    struct peer_state *peer = peers_find(peers, id);
+    uint8_t key[DATAGRAM_KEY_SIZE];
+    if (!peer)
+        return false;
+    datagram_local_key(&peers->local, &peer->datagram, NULL, is_sending ? DATAGRAM_SENDING : DATAGRAM_RECEIVING,
+                       key);
+    *ret_key = hash_tagged("katydid/1 probe proof", bytes_of(key, sizeof key));
+    return true;
+}
+
 static void drop_peer(struct peers *peers, size_t at)
 {
     datagram_local_remove(&peers->local, &peers->items[at]->datagram);

@@ -72,6 +72,8 @@ void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this 
 void peers_renew(struct net *net);
 void peers_deinit(struct peers *peers);
 struct peer_state *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
+// Implements gossip_pair_key (gossip/gossip.h). `context` is the struct peers.
+bool peers_pair_key(void *context, const struct node_id *id, bool is_sending, struct hash *ret_key);
 // Updates the peer list from the directory. Returns false if the directory has not changed.
 bool peers_update(struct net *net);
 // Repeats unanswered session requests.

@@ -162,8 +162,10 @@ static void zero_timeout_requests_produce_no_suspicions(void **state)
     size_t before = 0;
     for (size_t i = 0; i < fleet->count; i++)
         before += fleet->nodes[i].suspicions_signed;
-    for (uint32_t time = 0; time < 100; time++) { // request indirect probes of node 4 with a timeout of 0 ms
-        struct packet ask = {.type = PACKET_PING_REQ, .sequence = time, .target = fleet->nodes[4].id};
+    for (uint32_t time = 0; time < 100;
+         time++) { // request indirect probes of node 4 with a timeout of 0 or 1 ms
+        struct packet ask = {
+            .type = PACKET_PING_REQ, .sequence = time, .target = fleet->nodes[4].id, .wait_ms = time % 2};
         buffer_clear(&wire);
         packet_encode(&ask, &wire);
         for (size_t to = 1; to < 4; to++)

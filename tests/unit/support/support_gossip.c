@@ -218,9 +218,16 @@ void support_fleet_inject(struct support_fleet *fleet, int from, size_t to, stru
     support_fleet_flush(fleet, to);
 }
 
+// Returns true if the firewall of `to` drops what `from` sends, because `to` has not sent to it recently.
+static bool is_filtered(const struct support_fleet *fleet, size_t from, size_t to)
+{
+    return fleet->nodes[to].has_firewall &&
+           fleet->now_ms > fleet->nodes[to].sent_ms[from] + SUPPORT_MAPPING_MS;
+}
+
 static bool is_lost(struct support_fleet *fleet, size_t from, size_t to)
 {
-    return fleet->is_cut[from][to] || fleet->is_blocked[from][to] ||
+    return is_filtered(fleet, from, to) || fleet->is_cut[from][to] || fleet->is_blocked[from][to] ||
            random_below(&fleet->random, 1000) < fleet->loss_permille;
 }
 
@@ -228,6 +235,7 @@ void support_fleet_send(struct support_fleet *fleet, size_t from, size_t to, str
 {
     fleet->nodes[from].sent_bytes += packet.size + SEALING_SIZE + HEADERS_SIZE;
     fleet->nodes[from].sent_packets++;
+    fleet->nodes[from].sent_ms[to] = fleet->now_ms;
     hasher_add_u64(&fleet->trace, fleet->now_ms);
     hasher_add_u64(&fleet->trace, (uint64_t)from << 32 | to);
     hasher_add(&fleet->trace, packet.data, packet.size);
@@ -239,11 +247,23 @@ void support_fleet_send(struct support_fleet *fleet, size_t from, size_t to, str
     event_push(fleet, event);
 }
 
+// Returns when data sent now arrives over a stream. A lost segment is retransmitted after 200 ms, then with
+// exponential backoff, and holds up the data behind it.
+static uint64_t stream_arrival_ms(struct support_fleet *fleet, size_t from, size_t to)
+{
+    uint64_t at_ms = fleet->now_ms + 3 * delay_ms(fleet), *last_ms = &fleet->nodes[from].streamed_ms[to];
+    for (uint64_t wait_ms = 200; wait_ms < 10000 && random_below(&fleet->random, 1000) < fleet->loss_permille;
+         wait_ms *= 2)
+        at_ms += wait_ms;
+    return *last_ms = MAX_OF(*last_ms, at_ms);
+}
+
 static void send_over_stream(struct support_fleet *fleet, size_t from, int to, struct bytes packet)
 {
     if (!fleet->has_streams || to == SUPPORT_NOBODY || fleet->is_cut[from][to] || fleet->is_cut[to][from])
         return;
-    struct support_event event = {.at_ms = fleet->now_ms + 3 * delay_ms(fleet), .kind = SUPPORT_DATAGRAM};
+    struct support_event event = {.at_ms = stream_arrival_ms(fleet, from, (size_t)to),
+                                  .kind = SUPPORT_DATAGRAM};
     event.datagram = (struct support_datagram){.from = from, .to = (size_t)to, .over_stream = true};
     buffer_add(&event.datagram.data, packet.data, packet.size);
     event_push(fleet, event);
@@ -256,6 +276,15 @@ static void schedule_exchange(struct support_fleet *fleet, enum support_event_ki
         return;
     event.datagram = (struct support_datagram){.from = i, .to = (size_t)of};
     event_push(fleet, event);
+}
+
+static void count_death(struct support_fleet *fleet, size_t observer, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(fleet->nodes[observer].gossip, id);
+    int subject = member && member->state == MEMBERS_DEAD ? index_of(fleet, id) : SUPPORT_NOBODY;
+    fleet->false_deaths += subject != SUPPORT_NOBODY && fleet->nodes[subject].gossip &&
+                           member->state_ms == fleet->now_ms &&
+                           member->generation == fleet->nodes[subject].generation;
 }
 
 static void perform(struct support_fleet *fleet, size_t i, const struct gossip_output *output)
@@ -317,6 +346,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
         node->settled_ms = fleet->now_ms;
         break;
     case GOSSIP_CHANGED:
+        count_death(fleet, i, &output->node);
         break;
     }
     buffer_deinit(&signed_bytes);
@@ -372,6 +402,14 @@ void support_fleet_kill(struct support_fleet *fleet, size_t i)
     inbox_clear(node);
 }
 
+static bool pair_key(void *context, const struct node_id *peer, bool is_sending, struct hash *ret_key)
+{
+    const struct support_node *node = context;
+    const struct node_id pair[] = {is_sending ? node->id : *peer, is_sending ? *peer : node->id};
+    *ret_key = hash_tagged("pair", bytes_of(pair, sizeof pair));
+    return true;
+}
+
 void support_fleet_start(struct support_fleet *fleet, size_t i, int seed)
 {
     struct support_node *node = &fleet->nodes[i];
@@ -381,6 +419,8 @@ void support_fleet_start(struct support_fleet *fleet, size_t i, int seed)
     for (size_t at = 0; at < sizeof node->instance; at++)
         node->instance[at] = (uint8_t)random_u64(&fleet->random);
     struct gossip_options options = {.self = node->id,
+                                     .pair_key = pair_key,
+                                     .pair_key_context = node,
                                      .now_ms = fleet->now_ms,
                                      .wall_ms =
                                          START_WALL_MS + (int64_t)fleet->now_ms + node->wall_offset_ms};
@@ -415,10 +455,12 @@ static void receive(struct support_fleet *fleet, const struct support_datagram *
 {
     struct support_node *node = &fleet->nodes[datagram->to];
     const struct support_node *from = &fleet->nodes[datagram->from];
-    if (datagram->over_stream)
+    if (datagram->over_stream) {
+        gossip_stream_active(node->gossip, &from->id, &(struct node_id){0});
         gossip_receive_stream(node->gossip, &from->id, buffer_view(&datagram->data));
-    else
+    } else {
         gossip_receive(node->gossip, &from->id, &from->address, buffer_view(&datagram->data));
+    }
     support_fleet_flush(fleet, datagram->to);
 }
 

@@ -9,7 +9,7 @@
 #include "gossip/gossip.h"
 #include "proto/record/signed_envelope.h"
 
-enum { SUPPORT_NODE_COUNT_MAX = 320, SUPPORT_NOBODY = -1 };
+enum { SUPPORT_NODE_COUNT_MAX = 320, SUPPORT_NOBODY = -1, SUPPORT_MAPPING_MS = 30000 };
 
 struct support_datagram {
     size_t from, to;
@@ -39,6 +39,10 @@ struct support_node {
     struct gossip_output differs[64]; // GOSSIP_DIFFERS outputs, oldest first
     size_t differs_count;
     size_t sent_bytes, sent_packets; // including headers and encryption overhead
+    // Datagrams arrive only from nodes to which this one has sent within SUPPORT_MAPPING_MS.
+    bool has_firewall;
+    uint64_t sent_ms[SUPPORT_NODE_COUNT_MAX];     // when a datagram was last sent to each node
+    uint64_t streamed_ms[SUPPORT_NODE_COUNT_MAX]; // when the stream data last sent to each node arrives
 };
 
 struct support_event;
@@ -55,6 +59,7 @@ struct support_fleet {
     bool has_streams;             // stream messages are delivered; if false they are all lost
     bool repairs;                 // member list mismatches trigger anti-entropy
     bool forwards;                // delivered application rumors are forwarded
+    size_t false_deaths;          // how often a node has declared a running process dead
     struct hasher trace;          // hash of the time, endpoints and contents of every datagram
     struct support_event *events; // owned; min-heap by time
     size_t event_count, event_capacity;
