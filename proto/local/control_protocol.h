@@ -218,6 +218,7 @@ struct control_job {
     const int64_t *next_times_ms; // the job's next due times; set only in a reply to CONTROL_JOB
     size_t next_time_count;
     bool needs_attention; // the last run failed, or the job has a problem other than a blackout
+    bool is_unknown;      // a node that runs the job did not answer, so its state may be out of date
 };
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.

@@ -128,6 +128,11 @@
     ROW(FINDING_NODE_OFFLINE, OTHER, \
         "node {node} has been offline for {silent:duration}; to remove it permanently, run `katydid expel " \
         "{node}`") \
+    ROW(FINDING_NO_ANSWER, OTHER, \
+        "node {node} did not answer, so this report may be incomplete|; run `katydid status` there") \
+    ROW(FINDING_JOBS_UNKNOWN, OTHER, \
+        "node {node} did not answer, so the state of its jobs is unknown: {jobs}[ and {more:number} " \
+        "more]|; run `katydid status` there") \
     ROW(FINDING_NODE_DISK_FULL, OTHER, \
         "node {node} is degraded: its disk is full|; run `katydid status` there") \
     ROW(FINDING_NODE_DISK_FAILED, OTHER, \

@@ -267,7 +267,7 @@ void client_keep(struct client *client)
     client->arena = (struct arena){0};
 }
 
-static void notice_unreachable(const struct control_reply *end)
+void client_notice_unreachable(const struct control_reply *end)
 {
     char names[512] = "";
     for (size_t i = 0; i < end->unreachable_count; i++) {
@@ -285,7 +285,7 @@ int client_end(struct client *client)
     else if (client->end.text[0])
         print_notice("%s", client->end.text);
     else if (status != COMMAND_DONE && client->end.unreachable_count)
-        notice_unreachable(&client->end);
+        client_notice_unreachable(&client->end);
     return status;
 }
 

@@ -54,6 +54,8 @@ void client_keep(struct client *client);
 // Returns the exit status that the agent sent; call it after client_next() returned false. Prints the agent's
 // message, or the names of unreachable nodes, to stderr.
 int client_end(struct client *client);
+// Prints the names of the nodes that the final reply `end` lists as unreachable to stderr.
+void client_notice_unreachable(const struct control_reply *end);
 
 // Sends a request and discards the replies. Returns the exit status that the agent sent and prints nothing.
 int client_execute(struct client *client, const struct control_request *request);

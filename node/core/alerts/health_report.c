@@ -1,5 +1,6 @@
 #include "node/core/alerts/health_report.h"
 
+#include "gossip/gossip.h"
 #include "node/calendar/due_times.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/job_health.h"
@@ -26,6 +27,7 @@ enum {
     // not count if it will be retried.
     RECALL_COUNT = 4,
     READ_CHANNEL_COUNT = 2048, // number of past alerts read from disk per alert channel
+    DATAGRAM_COUNT_MAX = 32,   // reports per batch that are also sent by datagram
     READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
 
@@ -228,12 +230,27 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) = health_of(job);
 }
 
+// Sends the first queued reports in datagrams as well, one each, since no link may ever open.
+static void send_datagrams(struct schedule *schedule, const struct node_id *to)
+{
+    const struct health *health = &schedule->sources->health;
+    for (size_t i = 0; i < MIN_OF(health->unsent_count, (size_t)DATAGRAM_COUNT_MAX); i++) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        (void)message_health_encode(&health->unsent[i], 1, &body);
+        gossip_send_to(schedule->fleet->gossip, to, FLEET_CLASS_HEALTH, buffer_view(&body));
+    }
+}
+
 void health_report_send(struct schedule *schedule)
 {
     struct health *health = &schedule->sources->health;
-    for (size_t i = 0; i < health->recipient_count; i++)
-        send_to(schedule, &health->recipients[i], MESSAGE_HEALTH,
+    for (size_t i = 0; i < health->recipient_count; i++) {
+        const struct node_id *to = &health->recipients[i];
+        if (health->unsent_count && !is_self(schedule, to) && !links_is_open(schedule->net, to))
+            send_datagrams(schedule, to);
+        send_to(schedule, to, MESSAGE_HEALTH,
                 &(struct message_health_list){health->unsent, health->unsent_count});
+    }
     health->unsent_count = 0;
 }
 

@@ -3,7 +3,8 @@
 //
 // A change is sent within a second. A job that is failing, or failed within ALERT_FRESH_MS, is reported again
 // every minute and whenever a channel changes owner, so reports need no acknowledgement. Healthy jobs are
-// reported only on request, and nothing is sent in a fleet without channels.
+// reported only on request, and nothing is sent in a fleet without channels. While there is no link to a
+// channel's owner, reports also go by datagram, so that a node without TCP cannot fail unnoticed.
 //
 // Memory holds little history from before this process started. A job's newest due times are therefore read
 // from disk before its first report, as are a channel's deliveries of the last day.

@@ -124,9 +124,22 @@ void api_latest(struct api *api, uint64_t query, const struct message_latest *la
     job->reported.received_ms = api->self->now_ms;
 }
 
+// Keeps the reports of a query fresh, which would otherwise have aged while it waited for a slow node.
+static void refresh_reports(struct api *api, const struct answer *answer)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        struct job *job = api->jobs->items[i];
+        if (job->reported.received_ms + QUERY_TIMEOUT_MS >= answer->deadline_ms)
+            job->reported.received_ms = api->self->now_ms;
+    }
+}
+
 static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
+    if (api->self->now_ms >= answer->deadline_ms &&
+        (answer->kind == CONTROL_JOBS || answer->kind == CONTROL_JOB))
+        refresh_reports(api, answer);
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
         retired_on_reply(api->ingest, answer);
     else if (KINDS[answer->kind].finish)
@@ -138,7 +151,7 @@ static void finish_query(struct api *api, struct answer *answer)
 void api_query_latest(struct api *api, struct answer *answer)
 {
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
+    answer_start_timer(api->answers, answer);
     answer->waiting = peer_query_latest(api->ingest, answer);
     if (!answer->waiting)
         finish_query(api, answer);
@@ -173,6 +186,7 @@ void api_tick(struct api *api)
         [ANSWER_LISTING] = api_list_more,
         [ANSWER_PAGING] = api_window_more,
         [ANSWER_METRICS_QUERY] = api_metrics_more,
+        [ANSWER_SETTLING] = api_status_ask,
         [ANSWER_METRICS_SEND] = api_metrics_list,
     };
     for (size_t i = api->answers->count; i-- > 0;) {

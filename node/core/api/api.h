@@ -68,6 +68,8 @@ void api_query_latest(struct api *api, struct answer *answer);
 
 // api_status.c
 void api_status(struct api *api, uint64_t client, const struct control_request *request);
+// Sends the status query, after a short wait for nodes that have just started.
+void api_status_ask(struct api *api, struct answer *answer);
 void api_status_done(struct api *api, struct answer *answer);
 void api_members(struct api *api, uint64_t client, const struct control_request *request);
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node);
@@ -91,7 +93,10 @@ struct api_job_state {   // a job's state, from local data and the owner's lates
 struct api_job_state api_job_state(const struct api *api, const struct job *job);
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
 // Each of these functions sends one row of a job listing to the client.
-void api_job_reply(struct api *api, uint64_t client, const struct job *job);
+void api_job_reply(struct api *api, const struct answer *answer, const struct job *job);
+// Returns true if the job's owner is online but did not answer the request's query. A job that runs on every
+// node has an owner on each.
+bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job);
 // Sends a row for a changed job, without its owner and status
 void api_job_changed_reply(struct api *api, uint64_t client, const char *name);
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);

@@ -155,8 +155,27 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
     job_text_where(definition, where);
 }
 
+bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job)
+{
+    struct owner_rank rank;
+    struct node_id id;
+    if (!answer->unreachable_count)
+        return false;
+    if (!job->spec.is_per_node) {
+        owner_rank(api->jobs, job, NULL, 0, &rank);
+        return rank.count && !rank.none_eligible &&
+               answer_is_unreachable(answer, fleet_node_name(api->fleet, &rank.nodes[0]));
+    }
+    for (size_t i = 0; i < answer->unreachable_count; i++)
+        if (fleet_find_node(api->fleet, answer->unreachable[i], &id) && fleet_is_counted(api->fleet, &id) &&
+            jobs_runs_on(api->jobs, job, &id))
+            return true;
+    return false;
+}
+
 // Adds the job's status to a reply built by build_signed_reply, and sends it.
-static void reply_job(struct api *api, uint64_t client, const struct job *job, struct control_reply reply)
+static void reply_job(struct api *api, const struct answer *answer, const struct job *job,
+                      struct control_reply reply)
 {
     const struct api_job_state state = api_job_state(api, job);
     const struct job_last last = latest_result(job);
@@ -177,14 +196,15 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     out->last_status = last.status;
     out->problem = state.problem ? state.problem : blackout.packed;
     out->needs_attention = state.needs_attention;
+    out->is_unknown = api_job_is_unknown(api, answer, job);
     out->when = truncated_text(&when);
     out->where = truncated_text(&where);
-    answer_reply(api->answers, client, &reply);
+    answer_reply(api->answers, answer->client, &reply);
 }
 
-void api_job_reply(struct api *api, uint64_t client, const struct job *job)
+void api_job_reply(struct api *api, const struct answer *answer, const struct job *job)
 {
-    reply_job(api, client, job, build_signed_reply(job, NULL));
+    reply_job(api, answer, job, build_signed_reply(job, NULL));
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -259,7 +279,7 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
         api_query_latest(api, answer_new(api->answers, client, request));
 }
 
-static void reply_details(struct api *api, uint64_t client, const struct job *job)
+static void reply_details(struct api *api, const struct answer *answer, const struct job *job)
 {
     struct signed_records storage;
     struct control_reply reply = build_signed_reply(job, &storage);
@@ -270,14 +290,14 @@ static void reply_details(struct api *api, uint64_t client, const struct job *jo
         times_ms[count++] = due_ms;
     reply.is.job.next_times_ms = times_ms;
     reply.is.job.next_time_count = count;
-    reply_job(api, client, job, reply);
+    reply_job(api, answer, job, reply);
 }
 
 void api_job_done(struct api *api, struct answer *answer)
 {
     struct job *job = find_or_refuse(api, answer->client, answer->job);
     if (job) {
-        reply_details(api, answer->client, job);
+        reply_details(api, answer, job);
         answer_last(api->answers, answer->client, 0, "%s", "");
     }
     answer_end(api->answers, answer);

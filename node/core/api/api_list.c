@@ -101,7 +101,7 @@ static void send_job(struct step *step, const struct job *job)
 {
     step->list->sent_count++;
     step->api->self->effort.scores += LIST_REPLY_SCORES;
-    api_job_reply(step->api, step->answer->client, job);
+    api_job_reply(step->api, step->answer, job);
 }
 
 static void filter_by_due(struct step *step, const struct job *job)

@@ -48,7 +48,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     struct answer *answer = answer_new(api->answers, client, request);
     struct answer_metrics *metrics = &answer->metrics;
     metrics->has_jobs = !request->without_jobs;
-    metrics->end_ms = api->self->now_ms + TIMEOUT_MS;
+    metrics->end_ms = answer->patience_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local ? !is_own : !is_listed(api, node))
@@ -242,6 +242,9 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
         out->last_failure_ms = report->bad_ms;
         out->last_failure = (enum ledger_status)report->status;
     }
+    // The other replicas may not have the owner's latest failure, so they cannot say that the job is healthy.
+    if (out->is_reported && !out->failing && api_job_is_unknown(api, answer, job))
+        out->is_reported = false;
     if (out->is_reported || !answer->local)
         answer_reply(api->answers, answer->client, &reply);
 }

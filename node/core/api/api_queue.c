@@ -33,7 +33,7 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
         queue_view_list(api->ingest->schedule,
                         &(struct queue_view){answer->job, answer->limit, forward_reply, &listener});
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
+    answer_start_timer(api->answers, answer);
     answer->waiting = peer_query_queues(api->ingest, answer, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);

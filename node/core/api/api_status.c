@@ -17,6 +17,10 @@
 #include "node/core/transport/net.h"
 #include "proto/local/runner_frame.h"
 
+#include <stdlib.h>
+
+enum { SETTLING_POLL_MS = 20 };
+
 static void count_jobs(const struct api *api, struct control_status *status)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
@@ -35,7 +39,53 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
 {
     struct answer *answer = answer_new(api->answers, client, request);
     answer->failed = true;
-    api_query_latest(api, answer);
+    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
+    api_status_ask(api, answer);
+}
+
+// Returns true if some node has neither been heard from nor been given up since it or this node started.
+static bool is_settling(const struct api *api)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    for (size_t i = 0; i < members->count; i++)
+        if (gossip_is_awaited(api->fleet->gossip, members->nodes[i]))
+            return true;
+    return api->net->peers.count && !fleet_is_settled(api->fleet);
+}
+
+void api_status_ask(struct api *api, struct answer *answer)
+{
+    bool waits = !answer->local && !fleet_is_out(api->fleet) && api->self->now_ms < answer->deadline_ms &&
+                 is_settling(api);
+    answer->stage = waits ? ANSWER_SETTLING : ANSWER_GATHERING;
+    if (waits)
+        answer->poll_ms = api->self->now_ms + SETTLING_POLL_MS;
+    else
+        api_query_latest(api, answer);
+}
+
+// Reduces the request's unreachable nodes to those that are not known to be offline, and marks them as
+// silent. Offline nodes own no jobs, and are a problem of their own.
+static void mark_silent(struct api *api, struct answer *answer, uint64_t since_ms)
+{
+    struct answer asked = {.unreachable = answer->unreachable,
+                           .unreachable_count = answer->unreachable_count};
+    bool lacks_members = !answer->local && !fleet_is_settled(api->fleet);
+    answer->unreachable = NULL;
+    answer->unreachable_count = 0;
+    for (size_t i = 0; (asked.unreachable_count || lacks_members) && i < api->net->peers.count; i++) {
+        struct peer_state *peer = api->net->peers.items[i];
+        const struct node_id *id = &peer->datagram.id;
+        const enum fleet_state state = fleet_state_of(api->fleet, id);
+        bool is_silent = gossip_find(api->fleet->gossip, id)
+                             ? answer_is_unreachable(&asked, fleet_node_name(api->fleet, id))
+                             : lacks_members;
+        if (!is_silent || state == FLEET_DEAD || state == FLEET_LEFT || fleet_is_out(api->fleet))
+            continue;
+        peer->silent_ms = MAX_OF(peer->silent_ms, since_ms);
+        answer_unreachable(answer, fleet_node_name(api->fleet, id));
+    }
+    free(asked.unreachable);
 }
 
 void api_status_done(struct api *api, struct answer *answer)
@@ -47,6 +97,7 @@ void api_status_done(struct api *api, struct answer *answer)
         address_print(&api->self->addresses[i], listen_text[i]);
         listen[i] = listen_text[i];
     }
+    mark_silent(api, answer, answer->deadline_ms - QUERY_TIMEOUT_MS);
     problems_find(api, answer->deadline_ms - QUERY_TIMEOUT_MS, &problems);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
@@ -90,7 +141,7 @@ void api_status_done(struct api *api, struct answer *answer)
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);
     answer_reply(api->answers, answer->client, &reply);
-    answer_close(api->answers, answer, problems.count ? 1 : 0, "%s", "");
+    answer_finish(api->answers, answer, problems.count ? 1 : 0);
 }
 
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)

@@ -10,9 +10,11 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
+#include "node/core/transport/net.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -20,10 +22,12 @@
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
+    UNKNOWN_JOBS_SIZE = NAME_JOB_SIZE,        // room for the names of the jobs of a node that did not answer
     EXPIRY_WARNING_MS = 3 * 24 * 3600 * 1000, // warn this long before an operator's grant expires
 };
 
@@ -268,6 +272,46 @@ static void find_silent(const struct api *api, struct found *found)
     }
 }
 
+// Returns the finding for a node that did not answer, which names the first jobs that only it can report on.
+static struct reason describe_unanswered(const struct api *api, const struct node_id *id)
+{
+    const struct owner_view *view = owner_view_get(api->jobs);
+    const struct owner_view_node *owner = FIND_BY(view->nodes, view->count, rank.id, id);
+    char names[UNKNOWN_JOBS_SIZE] = "";
+    size_t more = 0;
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        const char *name = name_short_job(job->name);
+        if (!job->row || !(job->spec.is_per_node ? jobs_runs_on(api->jobs, job, id)
+                                                 : owner && owner_is(api->jobs, job, owner)))
+            continue;
+        size_t used = strlen(names);
+        if (!more && (!used || used + 2 + strlen(name) < sizeof names))
+            snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "", name);
+        else
+            more++;
+    }
+    const char *node = fleet_node_name(api->fleet, id);
+    return names[0] ? reason_make(REASON_FINDING_JOBS_UNKNOWN, node, names, more)
+                    : reason_make(REASON_FINDING_NO_ANSWER, node);
+}
+
+// Reports nodes that are not known to be offline but did not answer the status query. Their jobs may be
+// failing.
+static void find_unanswered(const struct api *api, uint64_t since_ms, struct found *found)
+{
+    for (size_t i = 0; i < api->net->peers.count; i++) {
+        const struct peer_state *peer = api->net->peers.items[i];
+        const struct node_id *id = &peer->datagram.id;
+        if (!peer->silent_ms || peer->silent_ms < since_ms)
+            continue;
+        add_problem(found, about_node(api, id),
+                    found->problems->count < PROBLEMS_COUNT_MAX - 1
+                        ? describe_unanswered(api, id)
+                        : reason_make(REASON_FINDING_NO_ANSWER, fleet_node_name(api->fleet, id)));
+    }
+}
+
 // Reports jobs whose latest run failed, according to their owners.
 static void find_failures(const struct api *api, uint64_t since_ms, struct found *found)
 {
@@ -380,6 +424,7 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
     find_own(api, &found);
     find_waiting(api, &found);
     find_dead(api, &found);
+    find_unanswered(api, since_ms, &found);
     find_degraded(api, &found);
     find_stalled(api, &found);
     find_silent(api, &found);

@@ -25,7 +25,7 @@ struct problems {
 };
 
 // Collects all current problems. Job results that other nodes reported count only if they were received at or
-// after the monotonic time `since_ms`.
+// after the monotonic time `since_ms`, and unanswered queries only if they began then or later.
 void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret);
 
 #endif

@@ -8,6 +8,7 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "gossip/rumor_queue.h"
+#include "node/core/alerts/health_report.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
 #include "node/core/effect.h"
@@ -140,6 +141,9 @@ static void deliver(struct core *core, const struct gossip_output *output)
             sync_wait(&core->net, &output->node, buffer_view(&data));
     } else if (output->class == FLEET_CLASS_RECORD) {
         ingest_peer_record(&core->ingest, &output->node, buffer_view(&data));
+    } else if (output->class == FLEET_CLASS_HEALTH) {
+        core->self.rejected +=
+            !health_report_received(&core->schedule, &output->node, MESSAGE_HEALTH, buffer_view(&data));
     } else if (output->class == FLEET_CLASS_ID && data.size == HASH_SIZE) {
         sync_announced(&core->net, &output->node, (const struct hash *)data.data);
     }

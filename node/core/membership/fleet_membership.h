@@ -25,6 +25,8 @@ enum {
     FLEET_CLASS_RECORD = RUMOR_APP, // type of gossip message that carries a complete signed record
     // Type of gossip message that carries only the id of a large record, which the receiver then fetches
     FLEET_CLASS_ID = RUMOR_APP + 1,
+    // Type of gossip message that carries a health report to one node; it is not passed on
+    FLEET_CLASS_HEALTH = RUMOR_APP + 2,
     // A takeover also queries the nodes that came back online within this time, since they may know of
     // takeovers that we missed
     FLEET_HOUR_MS = 3600 * 1000,

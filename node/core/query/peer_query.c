@@ -106,15 +106,29 @@ static const enum message_type HISTORY_TYPES[] = {
     [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
 };
 
+uint64_t peer_query_link(const struct ingest *ingest, const struct node_id *node)
+{
+    const struct link *link = links_find_node(ingest->net, node);
+    return link && link->is_open ? link->id : 0;
+}
+
+void peer_query_send(struct ingest *ingest, const struct answer *answer, struct answer_peer *peer)
+{
+    (void)links_send(ingest->net, &peer->node, (enum message_type)peer->type, buffer_view(&answer->request));
+    peer->link = peer_query_link(ingest, &peer->node);
+    peer->check_ms = ingest->self->now_ms + PEER_QUERY_CHECK_MS;
+    peer->is_lost = false;
+}
+
 // Sends the query to all peers, or to those in `only` if it is not empty. Returns the number of replies to
 // expect.
 static size_t query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
                           const struct node_id *only, size_t only_count)
 {
     struct answers *answers = ingest->answers;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t sent = 0;
-    message_query_encode(message, &body);
+    buffer_clear(&answer->request);
+    message_query_encode(message, &answer->request);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
         if (node_id_equal(&node->id, &ingest->self->id) || node->is_revoked || state == FLEET_LEFT ||
@@ -126,9 +140,12 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
                 answer_unreachable(answer, node->name);
             continue;
         }
-        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct answer_peer){message->number, node->id, (uint8_t)message->type};
-        links_send(ingest->net, &node->id, message->type, buffer_view(&body));
+        struct answer_peer peer = {.query = message->number,
+                                   .node = node->id,
+                                   .type = (uint8_t)message->type,
+                                   .resends_left = QUERY_RESEND_COUNT_MAX};
+        peer_query_send(ingest, answer, &peer);
+        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) = peer;
         sent++;
     }
     return sent;
@@ -160,7 +177,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
 {
     answer->query = query->query = query_id_new(ingest->self, QUERY_API);
     answer->waiting = 1;
-    answer->deadline_ms = ingest->self->now_ms + QUERY_TIMEOUT_MS;
+    answer_start_timer(ingest->answers, answer);
     answer->unreachable_count = 0;
     answer->live_count = 0;
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
@@ -217,7 +234,7 @@ bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, cons
     bool is_sent = links_send(ingest->net, node, message.type, buffer_view(&body));
     if (is_sent)
         *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct answer_peer){message.number, *node, (uint8_t)message.type};
+            (struct answer_peer){.query = message.number, .node = *node, .type = (uint8_t)message.type};
     return is_sent;
 }
 

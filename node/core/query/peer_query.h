@@ -12,6 +12,7 @@
 #include "proto/peer/message.h"
 
 struct answer;
+struct answer_peer;
 struct effect_query;
 struct event_row;
 struct frame;
@@ -21,6 +22,7 @@ struct job;
 enum {
     PEER_QUERY_LATEST_COUNT = 256,    // maximum jobs per reply message
     PEER_QUERY_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
+    PEER_QUERY_CHECK_MS = 500,        // how often the link of an unanswered query is checked
     PEER_QUERY_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
 };
 
@@ -53,6 +55,11 @@ size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const str
 // check). Returns the number of replies to expect.
 size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
                             const struct node_id *nodes, size_t count);
+
+// Sends the request's current query to one peer, and notes in `peer` which link carried it.
+void peer_query_send(struct ingest *ingest, const struct answer *answer, struct answer_peer *peer);
+// Returns the id of the open link that is used for the node, or 0 if there is none.
+uint64_t peer_query_link(const struct ingest *ingest, const struct node_id *node);
 
 // Requests one page of metrics (see node_metrics_page) from a node. Returns false if the node cannot be
 // reached.

@@ -5,8 +5,10 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/links.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
@@ -23,18 +25,52 @@ static void finish_peer(struct api *api, size_t at, bool has_failed)
     api_peer_done(api, peer.query, has_failed ? fleet_node_name(api->fleet, &peer.node) : NULL);
 }
 
+// Returns true if the peer's reply is overdue, but probably on its way.
+static bool is_only_slow(const struct api *api, const struct answer *answer, const struct answer_peer *peer)
+{
+    if (api->self->now_ms >= answer->patience_ms || !fleet_is_counted(api->fleet, &peer->node))
+        return false;
+    if (gossip_is_lossy(api->fleet->gossip))
+        return true;
+    const struct link *link = links_find_node(api->net, &peer->node);
+    return link && link->received_ms + QUERY_TIMEOUT_MS > answer->deadline_ms;
+}
+
+// Sends the query again if its link has closed or was replaced. Returns false if there is no point in
+// waiting.
+static bool follow_link(struct api *api, const struct answer *answer, struct answer_peer *peer)
+{
+    if (!peer->is_lost && api->self->now_ms < peer->check_ms)
+        return true;
+    const uint64_t link = peer_query_link(api->ingest, &peer->node);
+    peer->check_ms = api->self->now_ms + PEER_QUERY_CHECK_MS;
+    peer->link = peer->link ? peer->link : link;
+    if (!peer->is_lost && (!link || link == peer->link))
+        return true;
+    if (!peer->resends_left || !fleet_is_counted(api->fleet, &peer->node))
+        return !peer->is_lost;
+    peer->resends_left--;
+    peer_query_send(api->ingest, answer, peer);
+    return true;
+}
+
 void peer_reply_tick(struct api *api)
 {
-    for (size_t i = api->answers->peer_count; i-- > 0;)
-        if (i < api->answers->peer_count && answer_is_late(api->answers, api->answers->peers[i].query))
+    for (size_t i = api->answers->peer_count; i-- > 0;) {
+        if (i >= api->answers->peer_count)
+            continue;
+        struct answer_peer *peer = &api->answers->peers[i];
+        const struct answer *answer = answer_find(api->answers, peer->query);
+        if (!answer || (answer_is_late(api->answers, peer->query) && !is_only_slow(api, answer, peer)) ||
+            !follow_link(api, answer, peer))
             finish_peer(api, i, true);
+    }
 }
 
 void peer_reply_disconnected(struct api *api, const struct node_id *node)
 {
-    for (size_t i = api->answers->peer_count; i-- > 0;)
-        if (i < api->answers->peer_count && node_id_equal(&api->answers->peers[i].node, node))
-            finish_peer(api, i, true);
+    for (size_t i = 0; i < api->answers->peer_count; i++)
+        api->answers->peers[i].is_lost |= node_id_equal(&api->answers->peers[i].node, node);
 }
 
 // --- replies ---
@@ -140,6 +176,8 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     struct message_reply reply;
     bool is_well_formed = message_reply_decode(body, &arena, &reply) == 0;
     size_t at = is_well_formed ? find_peer(api, reply.number, from) : SIZE_MAX;
+    if (at != SIZE_MAX)
+        api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
     if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &reply, from) &&
         (at = find_peer(api, reply.number, from)) != SIZE_MAX)
         finish_peer(api, at, false);

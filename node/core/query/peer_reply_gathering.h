@@ -1,7 +1,8 @@
 // peer_reply_gathering.h - handles peers' replies to history and status queries.
 //
-// The queries are sent by query/peer_query.h. Rows arrive as signed records and are verified here. A peer
-// that times out or disconnects is reported to the client as unreachable.
+// The queries are sent by query/peer_query.h. Rows arrive as signed records and are verified here. A query
+// whose link is lost before the reply has begun is sent again. A peer that times out is reported to the
+// client as unreachable.
 #ifndef NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
 #define NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
 
@@ -10,8 +11,9 @@
 struct api;
 struct node_id;
 
-// Stops waiting for peers whose reply is overdue. Call after every event.
+// Repeats lost queries, and stops waiting for peers whose reply is overdue. Call after every event.
 void peer_reply_tick(struct api *api);
+// Marks the queries to the node as lost, because its last link has closed.
 void peer_reply_disconnected(struct api *api, const struct node_id *node);
 // Handles MESSAGE_REPLY, the reply to a query. Returns false if it is malformed.
 bool peer_reply_received(struct api *api, const struct node_id *from, struct bytes body);

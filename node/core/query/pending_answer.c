@@ -25,6 +25,7 @@ static void answer_free(struct answer *answer)
     free(answer->puts);
     output_chain_deinit(&answer->output);
     free(answer->unreachable);
+    buffer_deinit(&answer->request);
     free(answer->live);
     free(answer->metrics.sources);
     free(answer->metrics.statuses);
@@ -129,11 +130,18 @@ struct answer *answer_find(const struct answers *answers, uint64_t query)
     return NULL;
 }
 
-void answer_unreachable(struct answer *answer, const char *name)
+bool answer_is_unreachable(const struct answer *answer, const char *name)
 {
     for (size_t i = 0; i < answer->unreachable_count; i++)
         if (strcmp(answer->unreachable[i], name) == 0)
-            return;
+            return true;
+    return false;
+}
+
+void answer_unreachable(struct answer *answer, const char *name)
+{
+    if (answer_is_unreachable(answer, name))
+        return;
     answer->unreachable =
         base_resize(answer->unreachable, answer->unreachable_count + 1, sizeof *answer->unreachable);
     snprintf(answer->unreachable[answer->unreachable_count++], NAME_SIZE, "%s", name);
@@ -143,6 +151,13 @@ bool answer_is_late(const struct answers *answers, uint64_t query)
 {
     const struct answer *answer = answer_find(answers, query);
     return !answer || answers->self->now_ms >= answer->deadline_ms;
+}
+
+void answer_start_timer(const struct answers *answers, struct answer *answer)
+{
+    answer->deadline_ms = answers->self->now_ms + QUERY_TIMEOUT_MS;
+    // The wait for a manual run repeats its query anyway.
+    answer->patience_ms = answer->kind == CONTROL_WAIT ? 0 : answers->self->now_ms + QUERY_PATIENCE_MS;
 }
 
 static void finish(struct answers *answers, struct answer *answer, uint32_t exit_status)

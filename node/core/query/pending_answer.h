@@ -37,6 +37,7 @@ enum answer_stage {
     ANSWER_LEAVING,       // waiting for the leave announcement to spread
     ANSWER_METRICS_QUERY, // querying the nodes for metrics, in batches
     ANSWER_METRICS_SEND,  // sending the collected metrics, in batches
+    ANSWER_SETTLING,      // waiting to hear from nodes that have just started
     ANSWER_STAGE_COUNT,
 };
 
@@ -101,6 +102,8 @@ struct answer {
     bool is_behind;                 // in state FOLLOWING: the disk has output not yet sent
     size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
     uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
+    uint64_t patience_ms;           // later deadline for peers that are only slow, or 0 if there is none
+    struct buffer request;          // owned; the encoded query, kept for sending it again
     uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
     char (*unreachable)[NAME_SIZE]; // owned
     size_t unreachable_count;
@@ -141,12 +144,20 @@ enum {
     ANSWER_LOGS_PAGE = OUTPUT_CHAIN_PAGE_COUNT, // output segments per query
     ANSWER_LOGS_UNREAD_MAX = 256 * 1024,        // sending pauses when the client has this many unread bytes
     QUERY_TIMEOUT_MS = 2000, // peers silent for this long are listed as unreachable (query/peer_query.h)
+    // The same for a peer that keeps sending data, or while packets are being lost. It covers five TCP
+    // retransmissions.
+    QUERY_PATIENCE_MS = 8000,
+    QUERY_RESEND_COUNT_MAX = 2, // how often a query is sent again because its link was lost
 };
 
 struct answer_peer { // a queried peer whose reply is not complete yet
     uint64_t query;  // query id of the pending request
     struct node_id node;
-    uint8_t type; // enum message_type of the query that was sent
+    uint8_t type;      // enum message_type of the query that was sent
+    uint64_t link;     // id of the link that carried the query, or 0 if it still waits for one
+    uint64_t check_ms; // monotonic time at which to check that the link is still in use
+    uint8_t resends_left;
+    bool is_lost; // the link has closed, so the query must be sent again
 };
 
 struct answers {
@@ -173,8 +184,11 @@ bool answer_is_leaving(const struct answers *answers);
 bool answer_is_live(const struct answer *answer, const struct run_id *run);
 
 void answer_unreachable(struct answer *answer, const char *name); // adds a node to the unreachable list
+bool answer_is_unreachable(const struct answer *answer, const char *name);
 // Returns true if the client request with this query id has passed its deadline or no longer exists.
 bool answer_is_late(const struct answers *answers, uint64_t query);
+// Sets the deadlines of a query that is about to be sent.
+void answer_start_timer(const struct answers *answers, struct answer *answer);
 
 // Sends one reply to a client.
 void answer_reply(struct answers *answers, uint64_t client, struct control_reply *reply);

@@ -71,8 +71,8 @@ bool peers_pair_key(void *context, const struct node_id *id, bool is_sending, st
     uint8_t key[DATAGRAM_KEY_SIZE];
     if (!peer)
         return false;
-    datagram_local_key(&peers->local, &peer->datagram, NULL, is_sending ? DATAGRAM_SENDING : DATAGRAM_RECEIVING,
-                       key);
+    datagram_local_key(&peers->local, &peer->datagram, NULL,
+                       is_sending ? DATAGRAM_SENDING : DATAGRAM_RECEIVING, key);
     *ret_key = hash_tagged("katydid/1 probe proof", bytes_of(key, sizeof key));
     return true;
 }

@@ -36,6 +36,7 @@ struct peer_state {
     size_t waiting_count;
     uint64_t requested_ms;
     uint64_t introduced_ms;
+    uint64_t silent_ms; // start of the latest status query that the peer did not answer, or 0
     // The peer's state as last processed by handlers/membership_change.c.
     bool was_counted;              // the peer was online and could be a replica (fleet_is_counted)
     bool could_store;              // the peer's disk was working

@@ -95,6 +95,7 @@ static void describe_state(struct object out, const struct control_job *job)
     object_outcome(last, "outcome", job->last_status);
     object_reason(out, "problem", job->problem);
     object_bool(out, "needs_attention", job->needs_attention);
+    object_bool(out, "state_unknown", job->is_unknown);
     object_count(out, "conflict_count", job->conflict_total);
     if (object_is_requested(out, "signed_definition"))
         object_base64(out, "signed_definition", job->definition);

@@ -37,9 +37,10 @@ struct list {
     struct arena texts;
     struct row *rows; // owned
     size_t count, capacity;
-    json_t *indexes;     // maps each full job name to its index
-    json_t *documents;   // JSON output, or NULL when printing a table
-    json_t *unreachable; // names of unreachable nodes
+    json_t *indexes;      // maps each full job name to its index
+    json_t *documents;    // JSON output, or NULL when printing a table
+    bool has_unreachable; // some node did not answer or is offline
+    bool has_unknown;     // the owner of some job did not answer
     struct queues queues;
 };
 
@@ -76,6 +77,7 @@ static void add_row(struct list *list, const struct job_view *view)
 static int add_job(void *context, const struct job_view *view)
 {
     struct list *list = context;
+    list->has_unknown |= view->row->is_unknown;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
     if (list->documents)
         json_array_append_new(list->documents, reply_json(&view->reply, NULL));
@@ -125,8 +127,8 @@ static void add_reasons(struct client *client, struct list *list)
 static bool is_unknown(const struct list *list, const struct control_job *job)
 {
     if (job->owner[0])
-        return json_object_get(list->unreachable, job->owner) != NULL;
-    return json_object_size(list->unreachable) && reason_find(job->problem, REASON_NODE_OFFLINE);
+        return job->is_unknown;
+    return list->has_unreachable && reason_find(job->problem, REASON_NODE_OFFLINE);
 }
 
 static void add_last(const struct list *list, const struct row *row, struct grid *grid)
@@ -194,8 +196,9 @@ static int fetch_jobs(struct session *session, struct list *list)
     int status = job_view_each(&session->client, &session->trust, add_job, list);
     if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) || !json_object_size(list->indexes))
         return status;
-    for (size_t i = 0; i < end->unreachable_count; i++)
-        json_object_set_new(list->unreachable, end->unreachable[i], json_true());
+    list->has_unreachable = end->unreachable_count > 0;
+    if (list->has_unknown)
+        client_notice_unreachable(end);
     add_queue_state(&session->client, list);
     add_reasons(&session->client, list);
     return status;
@@ -207,8 +210,7 @@ int commands_jobs(const struct command_line *line)
     struct list list = {.zone = zone_file_local(),
                         .texts.ceiling = SIZE_MAX,
                         .indexes = json_object(),
-                        .documents = command_line_has(line, "json") ? json_array() : NULL,
-                        .unreachable = json_object()};
+                        .documents = command_line_has(line, "json") ? json_array() : NULL};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = fetch_jobs(&session, &list);
@@ -220,7 +222,6 @@ int commands_jobs(const struct command_line *line)
         print_notice("no jobs yet; `katydid help add` shows how to create one");
     json_decref(list.indexes);
     json_decref(list.documents);
-    json_decref(list.unreachable);
     queues_deinit(&list.queues);
     arena_deinit(&list.texts);
     free(list.rows);

@@ -155,7 +155,9 @@ static int print_job(const struct display *display)
     printf("\n");
     print_owners(row);
     wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
-    if (row->last_due_ms)
+    if (row->is_unknown)
+        wrap_field("last      ", "%s", "unknown: a node that runs the job did not answer");
+    else if (row->last_due_ms)
         wrap_field("last      ", "%s %s%s", ledger_status_text(row->last_status),
                    time_of(display, row->last_due_ms).text, row->running ? "; running now" : "");
     print_signature(display);

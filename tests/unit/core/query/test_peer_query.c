@@ -137,11 +137,16 @@ static void node_that_times_out_is_reported(void **state)
     peer_replies(query, 1, true); // a late reply is ignored
 }
 
-static void broken_link_ends_the_wait_for_a_node(void **state)
+static void query_is_repeated_a_few_times_if_its_link_breaks(void **state)
 {
     (void)state;
     api_rows_done(&core->api, ask_for_runs(), false);
-    peer_reply_disconnected(&core->api, &other);
+    for (size_t i = 0; i <= QUERY_RESEND_COUNT_MAX; i++) {
+        assert_int_equal(core->answers.count, 1);
+        peer_reply_disconnected(&core->api, &other);
+        peer_reply_tick(&core->api);
+    }
+    assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_RUNS), 1 + QUERY_RESEND_COUNT_MAX);
     assert_string_equal(read_replies().missing, "node-101");
 }
 
@@ -290,7 +295,7 @@ int main(void)
         TEST(quick_query_goes_only_to_replicas),
         TEST(answer_merges_replies_of_all_nodes),
         TEST(node_that_times_out_is_reported),
-        TEST(broken_link_ends_the_wait_for_a_node),
+        TEST(query_is_repeated_a_few_times_if_its_link_breaks),
         TEST(unknown_job_has_no_history),
         TEST(record_with_many_rows_is_sent_once),
         TEST(only_the_owner_reports_the_last_outcome),
