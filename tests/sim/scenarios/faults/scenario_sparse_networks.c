@@ -1,0 +1,147 @@
+// scenario_sparse_networks.c - fleets in which few nodes reach each other, or only over lossy TCP, stay whole
+// and run every due time once.
+#include "node/core/core_state.h"
+#include "proto/base/sorted_array.h"
+#include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_firewall.h"
+
+#include <string.h>
+
+enum { HUB = 0, STAR_COUNT = 31, PINNED_COUNT = 8, FREE_COUNT = 4, NO_NODE = -1 };
+
+// Runs the fleet and fails if any node takes another for dead. Node `down` is left out.
+static void run_whole(struct sim *sim, uint64_t for_ms, int down)
+{
+    for (uint64_t ms = 0; ms < for_ms; ms += 250) {
+        sim_run(sim, 250);
+        for (int i = 0; i < (int)sim->node_count; i++)
+            for (int k = 0; i != down && k < (int)sim->node_count; k++)
+                if (k != down &&
+                    fleet_state_of(&sim->nodes[i]->core->fleet, &sim->nodes[k]->identity->id) == FLEET_DEAD)
+                    fail_msg("node %d takes node %d for dead at %llu ms", i, k,
+                             (unsigned long long)sim->now_ms);
+    }
+}
+
+static const char *const JOBS[PINNED_COUNT + FREE_COUNT] = {"job0", "job1", "job2", "job3", "job4",  "job5",
+                                                            "job6", "job7", "job8", "job9", "job10", "job11"};
+
+// Defines jobs that are pinned to nodes 1 to PINNED_COUNT, then jobs that may run anywhere.
+static void define_jobs(struct sim_node *node, uint64_t every_ms)
+{
+    for (size_t i = 0; i < PINNED_COUNT + FREE_COUNT; i++) {
+        const char *pin = i < PINNED_COUNT ? node->sim->nodes[i + 1]->identity->name : NULL;
+        scenario_define(node, &(struct sim_job){.name = JOBS[i], .every_ms = every_ms, .node = pin});
+    }
+}
+
+// Asserts that each due time of the first `count` jobs has run. Returns how many ran more than once.
+static size_t assert_nothing_missed(struct sim_node *node, size_t count)
+{
+    const struct sim_check *check = node->sim->check;
+    size_t duplicates = 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *job = sim_jobs_find(node->sim, JOBS[i])->full;
+        scenario_all(node, JOBS[i], LEDGER_OK);
+        for (size_t k = 0; k < check->start_count; k++)
+            duplicates += strcmp(check->starts[k].job, job) == 0 &&
+                          FIND_BY(check->starts, k, occurrence, &check->starts[k].occurrence);
+    }
+    return duplicates;
+}
+
+static void reboot(struct sim *sim, int node, uint64_t down_ms)
+{
+    sim_node_power_cut(sim->nodes[node]);
+    run_whole(sim, down_ms, node);
+    sim_node_switch_on(sim->nodes[node]);
+    run_whole(sim, SECONDS(10), node);
+    assert_true(scenario_all_connected(sim, NULL));
+}
+
+// Runs until the middle of a period of 20 s, when no run is in progress.
+static void run_to_a_pause(struct sim *sim)
+{
+    run_whole(sim, SECONDS(30) - (uint64_t)sim_wall_ms(sim) % SECONDS(20), NO_NODE);
+}
+
+static void hub_with_thirty_spokes_misses_nothing(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, STAR_COUNT, "2026-09-22 10:00:00");
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(30));
+    sim_net_star(sim, HUB);
+    run_whole(sim, MINUTES(2), NO_NODE);
+    define_jobs(sim->nodes[STAR_COUNT - 1], SECONDS(20));
+    run_whole(sim, MINUTES(1), NO_NODE);
+    for (int node = 20; node < 23; node++) {
+        run_to_a_pause(sim);
+        reboot(sim, node, node == 20 ? SECONDS(1) : SECONDS(15));
+    }
+    run_to_a_pause(sim);
+    assert_int_equal(assert_nothing_missed(sim->nodes[12], PINNED_COUNT + FREE_COUNT), 0);
+
+    // Without the hub every spoke is alone, so only the pinned jobs must run exactly once.
+    run_to_a_pause(sim);
+    sim_node_power_cut(sim->nodes[HUB]);
+    sim_run(sim, SECONDS(25));
+    sim_node_switch_on(sim->nodes[HUB]);
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(15));
+    run_whole(sim, MINUTES(1), NO_NODE);
+    run_to_a_pause(sim);
+    assert_int_equal(assert_nothing_missed(sim->nodes[12], PINNED_COUNT), 0);
+    (void)assert_nothing_missed(sim->nodes[12], PINNED_COUNT + FREE_COUNT);
+    scenario_end(sim);
+}
+
+// Only the first two nodes can be dialled. The others get new ports whenever a mapping has expired.
+static void fleet_behind_nat_stays_whole_while_quiet(void **state)
+{
+    (void)state;
+    static const enum sim_firewall_kind KINDS[] = {SIM_FIREWALL_SYMMETRIC_NAT, SIM_FIREWALL_NAT,
+                                                   SIM_FIREWALL_DROP};
+    struct sim *sim = scenario_begin(2, 24, "2026-09-22 10:00:00");
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(30));
+    for (size_t i = 2; i < sim->node_count; i++) {
+        sim_firewall_set(sim->nodes[i], KINDS[i % COUNT_OF(KINDS)]);
+        sim_run(sim, SECONDS(2));
+    }
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(30));
+    run_whole(sim, MINUTES(10), NO_NODE);
+    define_jobs(sim->nodes[9], SECONDS(20));
+    run_to_a_pause(sim);
+    reboot(sim, 12, SECONDS(15));
+    run_to_a_pause(sim);
+    reboot(sim, 0, SECONDS(15));
+    run_to_a_pause(sim);
+    assert_int_equal(assert_nothing_missed(sim->nodes[15], PINNED_COUNT + FREE_COUNT), 0);
+    scenario_end(sim);
+}
+
+static void fleet_without_udp_survives_thirty_percent_loss(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 10; seed < 20; seed++) {
+        struct sim *sim = scenario_begin(seed, 5, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "job0", .every_ms = SECONDS(2)});
+        sim_run(sim, SECONDS(15));
+        for (size_t i = 0; i < sim->node_count; i++)
+            sim_net_block_udp(sim, i);
+        sim->net->segment_loss = 300;
+        run_whole(sim, MINUTES(3), NO_NODE);
+        sim->net->segment_loss = 0;
+        run_whole(sim, SECONDS(21) - (uint64_t)sim_wall_ms(sim) % SECONDS(2), NO_NODE);
+        assert_int_equal(assert_nothing_missed(sim->nodes[0], 1), 0);
+        scenario_end(sim);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(hub_with_thirty_spokes_misses_nothing),
+        cmocka_unit_test(fleet_behind_nat_stays_whole_while_quiet),
+        cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
