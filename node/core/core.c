@@ -17,6 +17,7 @@
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_server.h"
 #include "node/core/query/peer_query.h"
@@ -105,6 +106,10 @@ static void load_row(struct core *core, const struct event_row *row)
         clone_load(core, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "member/", 7) == 0)
         fleet_load_member(&core->fleet, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, CONTACT_META_PREFIX, strlen(CONTACT_META_PREFIX)) == 0)
+        contact_history_load(&core->fleet, row->is.meta.key, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, OPEN_META_PREFIX, strlen(OPEN_META_PREFIX)) == 0)
+        open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
 }
 
 // Allows this node to start scheduling jobs, once the database is loaded and the runner has reported its

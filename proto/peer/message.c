@@ -334,7 +334,8 @@ void message_relay_encode(const struct message_relay *in, struct buffer *out)
 
 enum {
     TAKEOVER_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1,
-    PROMISE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4,
+    PROMISE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4 + 8 + 8 + 4,
+    OPEN_SIZE = 8 + 2 + 8 + 8,
     CURSOR_SIZE = 8 + 2 + 8,
 };
 
@@ -387,6 +388,18 @@ static void run(struct wire *wire, struct arena *arena, void *item)
     wire_bytes(wire, item, RUN_ID_SIZE);
 }
 
+static void open_range(struct wire *wire, struct arena *arena, void *item)
+{
+    struct message_open *open = item;
+    (void)arena;
+    WIRE_NUMBER(wire, open->schedule_version, 8);
+    WIRE_NUMBER(wire, open->trigger, 2);
+    WIRE_NUMBER(wire, open->due.first_ms, 8);
+    WIRE_NUMBER(wire, open->due.last_ms, 8);
+    wire_check(wire, open->due.first_ms > 0 && open->due.first_ms <= open->due.last_ms &&
+                         open->due.last_ms <= LIMIT_WALL_MS_MAX);
+}
+
 static void promise_job(struct wire *wire, struct arena *arena, void *item)
 {
     struct message_promise_job *job = item;
@@ -402,6 +415,10 @@ static void promise_job(struct wire *wire, struct arena *arena, void *item)
     WIRE_BYTES(wire, job->previous_owner.b);
     transcode_list(wire, arena, &cursors);
     transcode_list(wire, arena, &running);
+    WIRE_NUMBER(wire, job->evidence.horizon_age_ms, 8);
+    WIRE_NUMBER(wire, job->evidence.lost_age_ms, 8);
+    transcode_list(wire, arena,
+                   &(struct list)LIST(job->open, job->open_count, OPEN_SIZE, MESSAGE_OPEN_MAX, open_range));
 }
 
 int message_promise_decode(struct bytes body, struct arena *arena, struct message_promise *ret)

@@ -236,6 +236,21 @@ struct message_cursor {
     int64_t decided_ms;
 };
 
+#define MESSAGE_AGE_NONE UINT64_MAX
+
+struct message_evidence {    // how complete the sender's records of a job are (node/core/job/evidence.h)
+    uint64_t horizon_age_ms; // runs longer ago than this may be unknown to the sender; or MESSAGE_AGE_NONE
+    uint64_t lost_age_ms;    // time since its last contact with a node that is offline; or MESSAGE_AGE_NONE
+};
+
+enum { MESSAGE_OPEN_MAX = 2 * LIMIT_TRIGGER_COUNT_MAX };
+
+struct message_open { // due times that the sender passed over because they may have run on another node
+    uint64_t schedule_version;
+    uint16_t trigger;
+    struct message_range due;
+};
+
 // A node's answer about one job in MESSAGE_TAKEOVER_REPLY: it either accepts the requester as the job's new
 // owner or refuses.
 struct message_promise_job {
@@ -254,6 +269,9 @@ struct message_promise_job {
     size_t cursor_count;
     const struct run_id *running; // in the arena; attempts that the sender is running now
     size_t running_count;
+    struct message_evidence evidence;
+    struct message_open *open; // in the arena
+    size_t open_count;
 };
 
 struct message_promise {

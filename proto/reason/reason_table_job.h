@@ -51,6 +51,13 @@
         "expire") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
     ROW(EVENT_RATE_LIMIT, OTHER, "expired: the limit of {limit:number} events an hour was exceeded") \
+    /* Occurrences that may have run on another node */ \
+    ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
+        "earlier runs are left open because they may have run on a node that has not answered[, such as " \
+        "{node}]|; reconnect it, or expel it if it is gone for good") \
+    ROW(MAY_HAVE_RUN, OTHER, "may have run on a node that has not answered[, such as {node}]") \
+    ROW(OUTCOME_UNKNOWN, OTHER, \
+        "unknown whether it ran: the nodes that could know did not come back[, such as {node}]") \
     /* Why no node is eligible */ \
     ROW(NO_ELIGIBLE_NODE, NO_NODE, "no eligible node[: {causes:reason}]") \
     ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \

@@ -27,6 +27,8 @@ WRITERS = {
     "job.is_sent_to_runner": ["node/core/scheduler/launch_request.c"],
     "job.suspension": ["node/core/scheduler/suspension_skips.c"],
     "job.breaker": ["node/core/scheduler/self_pause.c"],
+    "job.open": ["node/core/job/open_occurrences.c"],
+    "job.evidence": ["node/core/job/evidence.c"],
     "job_spec": ["node/core/ingest/job_compile.c"],
     "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/boot_trigger.c",
                    "node/core/triggers/dependency_trigger.c"],

@@ -10,6 +10,7 @@
 #include "node/core/alerts/job_health.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -185,6 +186,17 @@ static void request_reports(const struct scan *scan)
 
 // --- sending alerts ---
 
+// Returns true if a node whose records we lack may have sent the first alert about a failure
+// (job/evidence.h). An alert that fell due shortly before the horizon is sent anyway, because a duplicate
+// does less harm than a delay.
+static bool is_in_doubt(const struct scan *scan, const struct subject *subject, const struct alert *alert)
+{
+    const int64_t margin_ms = 10 * 1000, grace_ms = alert->status ? 0 : (int64_t)trigger_of(scan)->delay_ms;
+    const int64_t due_ms = alert->kind == ALERT_RECOVERED ? subject->state.good_ms : alert->bad_ms + grace_ms;
+    return !alert->tries && alert->kind != ALERT_REMINDER &&
+           evidence_at(scan->schedule->jobs, scan->job, due_ms + margin_ms) == EVIDENCE_AWAITED;
+}
+
 // Starts sending the alerts that are due: new ones if `is_first_try`, otherwise those whose delivery failed
 // before. The caller sends new alerts first, so that an undeliverable alert blocks no others.
 static void send_alerts(struct scan *scan, bool is_first_try)
@@ -198,6 +210,10 @@ static void send_alerts(struct scan *scan, bool is_first_try)
         if (!subject->has_state || !alert_next(&subject->history, &subject->state, &rules, &alert) ||
             !alert.tries != is_first_try)
             continue;
+        if (is_in_doubt(scan, subject, &alert)) {
+            open_note_waiting(scan->job);
+            continue;
+        }
         const struct hash cause = alert_encode(&alert);
         scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
     }

@@ -131,6 +131,9 @@ void api_reply_tasks(struct api *api, const struct answer *answer, const struct 
 // times; such entries are split so that each due time appears only once. A due time that also has its own
 // entry keeps the skip status of the series.
 void api_split_history(const struct api *api, struct answer *answer);
+// Adds rows for the occurrences that have no record because this node cannot know whether they ran
+// (job/open_occurrences.h). Call after api_split_history() and before sorting.
+void api_add_open_rows(const struct api *api, struct answer *answer);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
 void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
 void api_sort_history(struct api *api, const struct answer *answer,

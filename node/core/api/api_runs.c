@@ -6,11 +6,13 @@
 #include "crdt/node_directory.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
@@ -91,12 +93,17 @@ static void describe_trigger(const struct api *api, const struct history_item *d
         trigger_text_print(&definition->triggers[due->key.trigger], text);
 }
 
-static const char *open_reason(const struct history_run *run)
+static const char *open_reason(const struct api *api, const struct history_item *due,
+                               const struct history_run *run)
 {
+    const struct job *job = jobs_find(api->jobs, due->job);
     if (run && run->is_live)
         return REASON_CONST(RUNNING);
     if (run && run->started_ms)
         return REASON_CONST(FINISHING);
+    if (job && job->open && job->open->warning &&
+        history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !schedule_is_waiting(job, &due->key))
+        return job->open->warning;
     return REASON_CONST(CLAIMED);
 }
 
@@ -218,7 +225,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due,
         row.status = LEDGER_LOST;
         row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
-        row.reason = open_reason(run);
+        row.reason = open_reason(api, due, run);
     else if (run->reason && run->status >= due->skip)
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
@@ -306,6 +313,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
+    answer->since_ms = request->since_ms;
     if (!answer->limit)
         answer->limit = ANSWER_RUNS_LIMIT_DEFAULT;
     if (request->until_ms && !request->run[0]) {
@@ -393,6 +401,8 @@ void api_runs_done(struct api *api, struct answer *answer)
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])
         history_merge(&answer->history, find_trigger, api);
+    if (!answer->run_prefix[0])
+        api_add_open_rows(api, answer);
     history_sort(&answer->history);
     size_t sent = 0;
     for (size_t i = 0; i < answer->history.count && sent < answer->limit; i++)

@@ -445,6 +445,8 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_split_history(api, answer);
+    if (answer->stage == ANSWER_GATHERING)
+        api_add_open_rows(api, answer);
     api_sort_history(api, answer, &answer->history);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
@@ -461,7 +463,7 @@ void api_why_done(struct api *api, struct answer *answer)
         query_event_log(api, answer);
         return;
     }
-    if (due)
+    if (due && (due->run_count || due->skip != LEDGER_OPEN))
         add_due_lines(api, answer, due);
     reply_why(api, answer, due);
     if (due)

@@ -335,9 +335,9 @@ static void find_failures(const struct api *api, uint64_t since_ms, struct found
 // to edit the job.
 static bool has_next_step(const char *problem)
 {
-    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,    REASON_SIGNER_REVOKED,
-                                             REASON_SIGNER_EXPIRED, REASON_SIGNER_POSTDATED,
-                                             REASON_OWNER_TOO_OLD,  REASON_SEE_RUNS};
+    static const enum reason_code CODES[] = {
+        REASON_SELF_PAUSED,   REASON_SIGNER_REVOKED, REASON_SIGNER_EXPIRED,      REASON_SIGNER_POSTDATED,
+        REASON_OWNER_TOO_OLD, REASON_SEE_RUNS,       REASON_EARLIER_RUNS_UNKNOWN};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;

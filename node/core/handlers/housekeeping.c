@@ -8,6 +8,7 @@
 #include "node/core/core_state.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
+#include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
@@ -36,7 +37,8 @@ static void write_cursors(struct core *core, struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count && job->row; i++) {
         struct trigger_state *state = &job->triggers[i];
-        if (state->cursor.decided_ms - state->cursor.written_ms < CURSOR_WRITE_MS)
+        if (state->cursor.decided_ms - state->cursor.written_ms < CURSOR_WRITE_MS ||
+            open_decided_ms(job, state) < state->cursor.decided_ms)
             continue;
         const struct ledger_cursor cursor =
             jobs_cursor(&core->jobs, job, state->trigger, state->cursor.decided_ms);
@@ -49,6 +51,7 @@ static void maintain_job(struct core *core, struct job *job)
 {
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
+    settlement_tick_job(&core->ingest, job);
     triggers_scan(&core->schedule, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     core->round.due_count += job->attempts.count;
@@ -91,6 +94,7 @@ static void start_round(struct core *core)
     takeover_answer_waiting(&core->takeovers, true);
     link_monitor_tick(&core->net);
     paths_tick(&core->net);
+    contact_history_tick(&core->fleet);
     replication_tick(&core->ledger);
     stall_detection_tick(core);
     anti_entropy_tick(&core->ledger);

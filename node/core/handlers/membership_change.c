@@ -36,6 +36,7 @@ void fleet_boot(struct core *core, const struct event_boot *boot)
         fleet->seeds[i] = boot->seeds[i];
     fleet->returned_ms = core->self.now_ms;
     fleet->recheck_ms = UINT64_MAX;
+    contact_history_wake(fleet);
 }
 
 void fleet_deinit(struct fleet *fleet)
@@ -43,6 +44,7 @@ void fleet_deinit(struct fleet *fleet)
     for (size_t i = 0; i < fleet->stored_count; i++)
         buffer_deinit(&fleet->stored[i]);
     free(fleet->stored);
+    contact_history_deinit(&fleet->contacts);
     if (fleet->gossip)
         gossip_free(fleet->gossip);
     *fleet = (struct fleet){0};
@@ -79,6 +81,8 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
     peers_advance(&core->net);
     if (gap_ms > GOSSIP_GAP_MS)
         fleet->returned_ms = core->self.now_ms;
+    if (gap_ms > CONTACT_BRIEF_MS)
+        contact_history_wake(fleet);
 }
 
 static void sign_alive(struct core *core, uint64_t incarnation)
@@ -177,6 +181,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
+    contact_history_on_change(&core->fleet, id);
     member_events_on_change(&core->sources, id);
     if (peer && member)
         persist_member(core, peer, member);

@@ -16,6 +16,7 @@
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
@@ -239,6 +240,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         ledger_writer_reset_job(job);
         triggers_reset_job(job);
         health_reset_job(job);
+        evidence_reset(job);
+        open_forget(ingest->jobs, job);
         job->incarnation = row->incarnation;
         runs_recount(ingest->runs, job);
         takeover_restore(ingest->takeovers, job);
@@ -277,6 +280,7 @@ static void apply_deletion(struct ingest *ingest, struct job *job)
 {
     job->row = NULL;
     takeover_forget(ingest->takeovers, job);
+    open_forget(ingest->jobs, job);
     update_dependencies(ingest, job, NULL);
     coalesce_write_job(ingest->runs, job->name);
     jobs_free_triggers(job);

@@ -10,6 +10,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
@@ -104,7 +105,7 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
         if (is_present && i < job->trigger_count)
-            raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
+            raise_decided(&item, i, open_decided_ms(job, &job->triggers[i]));
     }
     item.added_ms = ingest->self->now_ms;
     item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;

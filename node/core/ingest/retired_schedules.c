@@ -379,8 +379,17 @@ static bool has_open_claims(const struct ingest *ingest, const struct retired_it
     return false;
 }
 
+// Returns the job that tells what this node knows of the schedule's history (job/evidence.h). The stand-in
+// for a deleted job knows nothing.
+static const struct job *evidence_job(const struct ingest *ingest, const struct item_view *view)
+{
+    const struct job *job = jobs_find(ingest->jobs, view->job.name);
+    bool is_same = job && job->row && job->incarnation == view->job.incarnation && !job->spec.is_per_node;
+    return is_same && !view->job.spec.is_per_node ? job : &view->job;
+}
+
 // Writes one skip record for the next consecutive due times that have no record yet and were missed for the
-// same reason. Returns false if no such due times remain.
+// same reason. Returns false if no such due times remain, or if an offline node may have run them.
 static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
                          size_t trigger)
 {
@@ -398,7 +407,17 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
         return false;
     int64_t until_ms = gap_end_ms(ingest, view, answer, &key);
     int64_t end_ms = blackout_end_ms(due, key.due_ms);
-    if (end_ms) {
+    const struct job *job = evidence_job(ingest, view);
+    const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
+    const struct reason unknown =
+        reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+    if (evidence_judge(ingest->jobs, job, horizon_ms, key.due_ms) == EVIDENCE_AWAITED)
+        return false;
+    if (key.due_ms < horizon_ms) {
+        skip.status = LEDGER_LOST;
+        skip.reason = unknown.packed;
+        until_ms = MIN_OF(until_ms, horizon_ms - 1);
+    } else if (end_ms) {
         skip.status = LEDGER_SKIPPED;
         skip.reason = REASON_CONST(BLACKOUT);
         until_ms = MIN_OF(until_ms, end_ms - 1);
@@ -441,10 +460,13 @@ static void settle(struct ingest *ingest, struct item_view *view, struct answer 
     for (size_t i = 0; i < view->item->trigger_count; i++)
         while (settle_range(ingest, view, answer, i))
             advance_cursors(ingest, view, answer);
+    bool is_awaited = false;
+    for (size_t i = 0; i < view->item->trigger_count; i++)
+        is_awaited |= is_undecided(view, i);
     view->item->until_ms = end_ms;
     view->item->has_claims = !close_claims(ingest, view, answer);
-    if (view->item->has_claims)
-        return; // the item is checked again after the run has ended
+    if (view->item->has_claims || is_awaited)
+        return; // the item is checked again after the run has ended or the node is back
     for (size_t i = 0; i < view->item->trigger_count; i++)
         write_end(ingest, view, i);
     retired_remove(&ingest->retired, view->item);

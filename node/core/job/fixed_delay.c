@@ -17,20 +17,34 @@ static bool is_unfinished(const struct definition *definition, const struct atte
     return (due->status == LEDGER_OPEN && due->skip == LEDGER_OPEN) || retry_find(definition, due, &retry);
 }
 
+// Returns true if the due time is left open because it may have ended on an offline node (job/evidence.h).
+static bool is_in_doubt(const struct job *job, const struct attempts_row *due, int64_t horizon_ms)
+{
+    const struct attempt *open = attempts_open_attempt(due);
+    return due->key.due_ms < horizon_ms && job->open && !job->run_count && !job->pending.count &&
+           !(open && open->running.number);
+}
+
 bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *state,
                         int64_t *ret_due_ms)
 {
     assert(fixed_delay_is(state));
     const struct definition *definition = jobs_definition(jobs, job);
+    const int64_t horizon_ms =
+        job->ownership.role == OWNER_STATE_OWNER ? evidence_horizon_ms(jobs, job) : EVIDENCE_COMPLETE;
     int64_t end_ms = state->cursor.decided_ms;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (jobs_is_task(job, &due->key.target))
             continue;
-        if (is_unfinished(definition, due))
+        if (is_unfinished(definition, due) && !is_in_doubt(job, due, horizon_ms))
             return false;
         end_ms = MAX_OF(end_ms, due->settled_ms);
     }
+    // If a run fell due before the horizon, another node may have run it, and it may have ended as late as
+    // that
+    if (end_ms + state->end_period_ms < horizon_ms)
+        end_ms = horizon_ms;
     int64_t due_ms = MAX_OF(end_ms + state->end_period_ms, definition->not_before_ms);
     if (definition->not_after_ms && due_ms > definition->not_after_ms)
         return false;

@@ -7,6 +7,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/blackout_state.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
 #include "node/ledger/circuit_breaker.h"
@@ -50,6 +51,7 @@ static void job_free(struct job *job)
     free(job->reported.warning);
     free(job->takeover.peers);
     free(job->takeover.early);
+    open_free(job->open);
     free(job->pending.items);
     free(job);
 }
@@ -194,7 +196,7 @@ const char *jobs_warning(const struct job *job)
     for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
         if (job->triggers[i].warning)
             return job->triggers[i].warning;
-    return NULL;
+    return job->open && !job->spec.is_paused ? job->open->warning : NULL;
 }
 
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)

@@ -12,6 +12,7 @@
 #define NODE_CORE_JOB_JOBS_H
 
 #include "crdt/permission_check.h"
+#include "node/core/job/evidence.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
 #include "node/core/job/schedule_cursor.h"
@@ -238,6 +239,8 @@ struct job {
     struct owner_state ownership;
     struct job_ranking ranking;
     struct job_takeover takeover;
+    struct evidence evidence;
+    struct open_occurrences *open; // owned; what may have run on other nodes, or NULL if nothing is in doubt
 
     struct job_outcomes outcomes;
     struct job_reported reported;

@@ -10,6 +10,7 @@
 #include "gossip/rumor_queue.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/effect.h"
+#include "node/core/membership/contact_history.h"
 #include "node/core/membership/stall.h"
 #include "proto/base/address.h"
 #include "proto/base/base.h"
@@ -36,6 +37,7 @@ struct fleet {
     struct self *self;
     struct clone clone;
     struct stall stall;
+    struct contact_history contacts;
     struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
     struct buffer *stored; // owned; membership records from disk, held until gossip starts
     size_t stored_count, stored_capacity;

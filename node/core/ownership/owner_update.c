@@ -3,6 +3,7 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_view_cache.h"
 #include "node/core/membership/fleet_membership.h"
@@ -99,6 +100,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     }
     if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    evidence_on_ranked(takeovers->jobs, job);
+    open_review_soon(job);
     update_eligibility(takeovers, job, &rank);
     // If the job is suspended, record the due times that it has skipped so far. The code below may pass that
     // duty to another node.

@@ -5,6 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/provisional_results.h"
@@ -219,6 +220,7 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
     if (job->ownership.is_executor)
         takeover_drop(takeovers, job);
     begin_epoch(takeovers, job);
+    evidence_begin_takeover(takeovers->jobs, job);
     clear_peers(job);
     add_replicas(takeovers, job);
     add_peer(takeovers, job, &previous);
@@ -243,6 +245,8 @@ static void complete(struct takeovers *takeovers, struct job *job)
     takeovers->self->metrics.takeovers += job->takeover.was_owned_elsewhere && !job->takeover.repeat_reason;
     job->takeover.was_owned_elsewhere = false;
     owner_state_complete(&job->ownership);
+    evidence_complete_takeover(takeovers->jobs, job);
+    open_review_soon(job);
     provisional_write_job(takeovers->ledger, job->name);
     log_takeover(takeovers, job);
     job->takeover.round = job->takeover.repeat_reason = 0;
@@ -524,6 +528,8 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
         attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
     if (job->ownership.role == OWNER_STATE_TAKING)
         note_previous(takeovers, job, &reply->previous_owner);
+    evidence_on_reply(takeovers->jobs, job, &reply->evidence);
+    open_import(takeovers->jobs, job, reply->open, reply->open_count);
     // Query the previous owner too. Raise the limit on queried nodes by the number that are queried only
     // because they execute a run, as those alone may have reached it.
     add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));

@@ -3,6 +3,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
@@ -93,7 +94,8 @@ struct reply {
     struct message_promise_job *jobs; // owned
     struct message_cursor *cursors;   // owned
     struct run_id *running;           // owned
-    size_t job_count, cursor_count, running_count;
+    struct message_open *open;        // owned
+    size_t job_count, cursor_count, running_count, open_count;
 };
 
 // Returns the time up to which this node's takeover reply reports a trigger's due times as handled. If our
@@ -147,6 +149,15 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
     }
 }
 
+static void add_evidence(const struct takeovers *takeovers, struct reply *reply,
+                         struct message_promise_job *entry, const struct job *job)
+{
+    entry->evidence = evidence_report(takeovers->jobs, job, &entry->epoch_node);
+    entry->open = &reply->open[reply->open_count];
+    entry->open_count = open_export(job, entry->open);
+    reply->open_count += entry->open_count;
+}
+
 static void add_item(struct takeovers *takeovers, struct reply *reply, const struct takeover_answer *answer,
                      const struct takeover_item *item)
 {
@@ -157,6 +168,8 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
     entry->previous_owner = item->previous_owner;
     if (job && job->incarnation == item->request.incarnation)
         add_cursors(takeovers, reply, entry, job, item->request.decided_ms);
+    if (job && job->row && job->incarnation == item->request.incarnation)
+        add_evidence(takeovers, reply, entry, job);
     add_running(takeovers, reply, entry);
 }
 
@@ -167,6 +180,7 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
     struct reply reply = {.jobs = base_alloc(answer->item_count, sizeof *reply.jobs),
                           .cursors =
                               base_alloc(answer->item_count * LIMIT_TRIGGER_COUNT_MAX, sizeof *reply.cursors),
+                          .open = base_resize(NULL, answer->item_count * OPEN_RANGE_MAX, sizeof *reply.open),
                           .running = base_resize(NULL, LIMIT_RUNNING_COUNT_MAX, sizeof *reply.running)};
     for (size_t i = 0; i < answer->item_count; i++)
         if (!answer->items[i].is_omitted)
@@ -179,6 +193,7 @@ static void send_reply(struct takeovers *takeovers, const struct takeover_answer
     free(reply.jobs);
     free(reply.cursors);
     free(reply.running);
+    free(reply.open);
 }
 
 // Returns true if this node may send its takeover reply: the epochs that the reply acknowledges are on disk,

@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
@@ -292,6 +293,30 @@ static bool plan_task(const struct schedule *schedule, const struct job *job, bo
     return fanout && attempts_find_fanout(fanout);
 }
 
+// Returns true if the planned attempt may already have ended on a node whose records we lack
+// (job/evidence.h). The due time then stays as it is, or is closed as unknown if that node stays away.
+static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
+                        const struct plan *plan)
+{
+    const struct attempt *ended = attempts_last_ended(due);
+    int64_t at_ms = MAX_OF(plan->first_ms, plan->open ? plan->open->claimed_ms : 0);
+    // A node that lost a run in a crash notices only when it is back. Others may have repeated the run since.
+    if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
+        at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
+    const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
+    if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
+        return false;
+    if (!plan->open && closing_status(schedule, job, due, plan) != LEDGER_OPEN)
+        return false; // the last result stands, whatever happened since
+    if (state == EVIDENCE_AWAITED)
+        open_note_waiting(job);
+    else
+        schedule_close(
+            schedule, job, &due->key, LEDGER_LOST,
+            reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(schedule->jobs, job)).packed);
+    return true;
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     const struct attempt *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
@@ -329,6 +354,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         owner_recheck_later(schedule->jobs, job);
         return;
     }
+    if (!jobs_is_task(job, &due->key.target) && is_in_doubt(schedule, job, due, &plan))
+        return;
     if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;
     if (plan.open)

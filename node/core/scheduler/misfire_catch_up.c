@@ -142,3 +142,32 @@ void misfire_apply(struct schedule *schedule, struct job *job, struct trigger_st
     passed += due_count_between(state->compiled, state->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
     event_log_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);
 }
+
+void misfire_catch_up_range(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                            int64_t until_ms)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    int64_t due_ms;
+    if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) || due_ms > until_ms)
+        return;
+    // The policy looks at all due times up to now, so a later one that has run replaces those of the range
+    const int64_t after_ms = run_after_ms(schedule, job, state, due_ms, wall_ms);
+    event_log_add(
+        schedule->self, job, NULL, REASON_LOG_CAUGHT_UP,
+        due_count_between(state->compiled, state->cursor.decided_ms, until_ms, UINT32_MAX, &due_ms));
+    (void)misfire_miss(schedule, job, state, MIN_OF(after_ms, until_ms));
+    while (due_next(state->compiled, state->cursor.decided_ms, &due_ms) && due_ms <= until_ms) {
+        if (misfire_blackout(schedule, job, state))
+            continue;
+        if (blackout_end_ms(state->compiled, due_ms))
+            return;
+        const struct attempts_key key = schedule_key(schedule, job, state, due_ms);
+        const struct jobs_pending pending = {.key = key,
+                                             .attempt = 1,
+                                             .start_ms = start_time_ms(schedule->jobs, job, &key, wall_ms),
+                                             .cause = FRAME_CATCH_UP};
+        if (!attempts_find(&job->attempts, &key))
+            schedule_attempt(schedule, job, &pending);
+        cursor_advance(&state->cursor, due_ms);
+    }
+}

@@ -37,6 +37,11 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
                           const struct attempts_key *key);
 // Records the trigger's past due times that will not be caught up as missed or skipped.
 void misfire_apply(struct schedule *schedule, struct job *job, struct trigger_state *state);
+// Applies the catch-up policy to the past due times after the cursor of `state` and up to `until_ms`: claims
+// those that still run and records the others. `state` is a copy of the trigger's state with an earlier
+// cursor. Stops at a blackout that has not ended. This node must be able to claim the job.
+void misfire_catch_up_range(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                            int64_t until_ms);
 // Records the trigger's due times up to `until_ms` that no node has claimed as missed, except those in a
 // blackout. Returns how many were recorded as missed.
 uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger_state *state,

@@ -8,6 +8,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -120,8 +121,10 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
         return;
     // Before the first skip record of a suspension, record any unhandled due times from before the suspension
     // as missed.
-    if (!*range_ms)
+    if (!*range_ms) {
+        open_hold_due_times(schedule->jobs, job, state, until_ms);
         (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
+    }
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!*range_ms)

@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
@@ -162,6 +163,9 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
             blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
+        const int64_t ended_ms = last_end_ms(view, &found);
+        if (open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job)))
+            continue;
         fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job);
     }
 }

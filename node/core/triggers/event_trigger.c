@@ -7,6 +7,7 @@
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
@@ -102,6 +103,14 @@ static void collect_matches(struct schedule *schedule, struct job *job, uint16_t
     ret->next_ms = event_throttle_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
 }
 
+// Returns true if the event may have been handled by a node whose records we lack (job/evidence.h).
+static bool is_in_doubt(struct schedule *schedule, struct job *job, uint16_t trigger,
+                        const struct event_set_item *event)
+{
+    const struct attempts_key key = cause_key(schedule->sources, job, trigger, &event->id.hash);
+    return open_hold_cause(schedule->jobs, job, &key, stamp_wall_ms(event->stamp), event->expires_ms);
+}
+
 static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct trigger_state *state = &job->triggers[trigger];
@@ -160,7 +169,8 @@ static void record_dropped(struct schedule *schedule, struct job *job, uint16_t 
     state->drops.last_ms = MAX_OF(state->drops.last_ms, state->cursor.decided_ms);
     for (size_t i = 0; i < found->count; i++) {
         int64_t at_ms = found->items[i].at_ms;
-        if (at_ms <= state->drops.last_ms || !is_dropped(schedule, found, i))
+        if (at_ms <= state->drops.last_ms || !is_dropped(schedule, found, i) ||
+            at_ms < evidence_horizon_ms(schedule->jobs, job))
             continue;
         if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
             at_ms - state->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)
@@ -213,7 +223,7 @@ static void close_blocked(struct schedule *schedule, struct job *job, uint16_t t
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &found.events[i]->id.hash);
         enum event_throttle decision = found.items[i].decision;
         if ((decision == EVENT_THROTTLE_STARTS || decision == EVENT_THROTTLE_WAITS) &&
-            is_expiring(schedule, found.events[i]))
+            is_expiring(schedule, found.events[i]) && !is_in_doubt(schedule, job, trigger, found.events[i]))
             schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     }
 }
@@ -238,6 +248,7 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     record_dropped(schedule, job, trigger, &found);
     report_capped(schedule, job, trigger, &found);
     for (size_t i = 0; i < found.count; i++)
-        if (found.items[i].decision == EVENT_THROTTLE_STARTS)
+        if (found.items[i].decision == EVENT_THROTTLE_STARTS &&
+            !is_in_doubt(schedule, job, trigger, found.events[i]))
             (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
 }

@@ -8,6 +8,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
@@ -93,6 +94,17 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
     return entry;
 }
 
+// Returns true if the request may have been executed by a node whose records we lack (job/evidence.h). The
+// runs that are known to be claimed are left to scheduler/failover_recovery.h.
+static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct table_run_request *row)
+{
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash};
+    const int64_t at_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
+    if (FIND_BY(job->attempts.items, job->attempts.count, key.cause, &key.cause))
+        return row->body.from_ms && at_ms < evidence_horizon_ms(schedule->jobs, job);
+    return open_hold_cause(schedule->jobs, job, &key, at_ms, row->body.not_after_ms);
+}
+
 // Starts a manual run. Its details go to the event log, because the request itself is deleted after a day.
 static void run_now(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
@@ -119,7 +131,8 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
         runs_cancel(schedule->runs, name, run);
         if (job)
             schedule_cancel(schedule, job, run);
-    } else if (is_runnable(schedule, job, request) && job->ownership.role == OWNER_STATE_OWNER) {
+    } else if (is_runnable(schedule, job, request) && job->ownership.role == OWNER_STATE_OWNER &&
+               !is_in_doubt(schedule, job, row)) {
         if (request->from_ms)
             backfill_run_request(schedule, job, &row->record->id.hash, request);
         else
@@ -164,7 +177,8 @@ void manual_runs_tick(struct schedule *schedule)
         if (concerns(schedule, job, request) && is_runnable(schedule, job, request) &&
             (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips) &&
             schedule->self->storage != EVENT_STORAGE_FAILED &&
-            !FIND_BY(job->attempts.items, job->attempts.count, key.cause, &row->record->id.hash))
+            !FIND_BY(job->attempts.items, job->attempts.count, key.cause, &row->record->id.hash) &&
+            !is_in_doubt(schedule, job, row))
             close_request(schedule, job, &row->record->id.hash);
     }
 }

@@ -6,6 +6,7 @@
 #include "crdt/node_directory.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -54,6 +55,9 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
         if (!matches_change(schedule, job, trigger, change) ||
             cause_is_known(schedule->sources, job, trigger, &change->cause) ||
             blackout_skip_check(schedule, job, trigger, change->at_ms))
+            continue;
+        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
+        if (open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
             continue;
         if (recent_count >= EVENT_THROTTLE_PER_HOUR) {
             log_capped(schedule, job, trigger);

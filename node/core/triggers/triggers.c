@@ -61,7 +61,7 @@ void triggers_tick(struct schedule *schedule)
         triggers_scan(schedule, schedule->jobs->items[i]);
 }
 
-void triggers_recover(struct schedule *schedule, struct job *job)
+static void resume(struct schedule *schedule, struct job *job)
 {
     if (job->breaker && job->row) // only the owner evaluates the circuit breaker
         suspension_update(schedule, job);
@@ -70,5 +70,16 @@ void triggers_recover(struct schedule *schedule, struct job *job)
     coalesce_write_skips(schedule->runs, job->name);
     manual_runs_resume(schedule, job->name);
     triggers_scan(schedule, job);
+}
+
+void triggers_recover(struct schedule *schedule, struct job *job)
+{
+    resume(schedule, job);
     completions_offer_again(schedule->sources, job);
+}
+
+void triggers_reconsider(struct schedule *schedule, struct job *job)
+{
+    job->events.upstream_serial = 0;
+    resume(schedule, job);
 }

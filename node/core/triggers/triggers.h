@@ -46,6 +46,8 @@ void triggers_scan(struct schedule *schedule, struct job *job);
 // Resumes the unfinished scheduled runs, run requests and trigger events of a job that this node owns. Called
 // after this node takes over the job, and whenever a node that was running the job may have died.
 void triggers_recover(struct schedule *schedule, struct job *job);
+// Looks again at everything that the owner postponed because it may have run (job/open_occurrences.h).
+void triggers_reconsider(struct schedule *schedule, struct job *job);
 
 // Sends the runner the definition of a job with file triggers that can run here, so that it starts watching.
 void triggers_watch_files(struct schedule *schedule, struct job *job);

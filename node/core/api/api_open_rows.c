@@ -1,0 +1,59 @@
+// api_open_rows.c - shows in `runs` and `why` the occurrences that this node leaves open.
+#include "node/core/api/api.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
+#include "node/core/query/pending_answer.h"
+
+#include <stdio.h>
+#include <string.h>
+
+// Narrows the row to the due times after the last one that has a record. Returns false if nothing is left.
+static bool clip_to_unrecorded(const struct job *job, const struct answer *answer, struct history_item *row)
+{
+    int64_t after_ms = MAX_OF(row->key.due_ms, answer->since_ms) - 1;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
+        if (strcmp(due->job, job->name) != 0 || !hash_equal(&due->key.cause, &row->key.cause))
+            continue;
+        if (!row->key.due_ms)
+            return false;
+        if (attempts_key_compare_series(&due->key, &row->key) == 0 && due->key.due_ms <= row->last_due_ms)
+            after_ms = MAX_OF(after_ms, MAX_OF(due->key.due_ms, due->last_due_ms));
+    }
+    if (!row->key.due_ms)
+        return row->at_ms >= answer->since_ms;
+    const struct due *trigger =
+        row->key.trigger < job->trigger_count ? job->triggers[row->key.trigger].compiled : NULL;
+    if (!trigger || after_ms >= row->last_due_ms || !due_next(trigger, after_ms, &row->key.due_ms))
+        return false;
+    row->count = due_count_between(trigger, after_ms, row->last_due_ms, UINT32_MAX, &row->last_due_ms);
+    return row->count > 0;
+}
+
+static void add_rows(const struct api *api, struct answer *answer, const struct job *job)
+{
+    for (size_t i = 0; i < job->open->count; i++) {
+        const struct open_item *item = &job->open->items[i];
+        struct history_item row = {.incarnation = job->incarnation,
+                                   .key = open_key(item),
+                                   .last_due_ms = open_is_range(item) ? item->last_ms : 0,
+                                   .count = 1,
+                                   .at_ms = item->first_ms};
+        if (!clip_to_unrecorded(job, answer, &row))
+            continue;
+        snprintf(row.job, sizeof row.job, "%s", job->name);
+        row.reason = base_copy_text(open_explain(api->jobs, job).packed);
+        *APPEND(answer->history.items, answer->history.count, answer->history.capacity) = row;
+    }
+}
+
+void api_add_open_rows(const struct api *api, struct answer *answer)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if (job->open && job->row && (!answer->job[0] || strcmp(answer->job, job->name) == 0))
+            add_rows(api, answer, job);
+    }
+}

@@ -1,0 +1,288 @@
+#include "node/core/ingest/open_settlement.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/blackout_state.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/evidence.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/triggers.h"
+#include "node/ledger/occurrence_id.h"
+
+#include <string.h>
+
+// The client id of query i is FIRST_CLIENT + i. UINT64_MAX is taken by ingest/retired_schedules.c.
+#define FIRST_CLIENT (UINT64_MAX - SETTLEMENT_QUERY_MAX)
+
+enum {
+    QUERY_LIMIT = 64,     // newest due times fetched per range
+    GRACE_MS = 60 * 1000, // time that the owner is given to record an outcome before another node does
+};
+
+static bool is_owner(const struct job *job)
+{
+    return job->ownership.role == OWNER_STATE_OWNER;
+}
+
+static bool may_settle(const struct ingest *ingest, const struct job *job)
+{
+    return job->row && job->ownership.role != OWNER_STATE_TAKING && fleet_is_settled(ingest->fleet) &&
+           ingest->self->storage != EVENT_STORAGE_FAILED &&
+           schedule_clock_is_settled(ingest->schedule, job) &&
+           owner_trusts_clock(ingest->jobs, job, &ingest->self->id);
+}
+
+// --- queries ---
+
+static void send_query(struct ingest *ingest, const struct job *job, const struct open_item *item,
+                       size_t slot)
+{
+    const struct control_request request = {.kind = CONTROL_RUNS, .job = job->name, .run = ""};
+    struct answer *answer = answer_new(ingest->answers, FIRST_CLIENT + slot, &request);
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = item->cause, .limit = 1};
+    if (open_is_range(item))
+        query = (struct effect_query){.kind = EFFECT_QUERY_DUE,
+                                      .job = answer->job,
+                                      .since_ms = item->first_ms,
+                                      .until_ms = item->last_ms,
+                                      .limit = QUERY_LIMIT};
+    ingest->settlement.queries[slot] =
+        (struct settlement_query){.is_used = true,
+                                  .incarnation = job->incarnation,
+                                  .item = *item,
+                                  .return_count = ingest->fleet->contacts.return_count};
+    peer_query_fleet(ingest, answer, &query);
+}
+
+// Queries the job's items that the current review has not reached yet. Returns false if some must wait.
+static bool query_items(struct ingest *ingest, struct job *job)
+{
+    for (size_t slot = 0; slot < SETTLEMENT_QUERY_MAX;) {
+        if (ingest->settlement.queries[slot].is_used) {
+            slot++;
+            continue;
+        }
+        const struct open_item *item = may_settle(ingest, job) ? open_next_item(job) : NULL;
+        if (!item)
+            return true;
+        // The owner gets the records of events and run requests through takeovers and anti-entropy
+        if (open_is_range(item) || !is_owner(job) ||
+            evidence_at(ingest->jobs, job, item->first_ms) != EVIDENCE_AWAITED)
+            send_query(ingest, job, item, slot);
+    }
+    ingest->settlement.has_backlog = true;
+    return false;
+}
+
+static void query_backlog(struct ingest *ingest)
+{
+    struct settlement *settlement = &ingest->settlement;
+    for (size_t i = 0; settlement->has_backlog && i < ingest->jobs->count; i++, settlement->next_job++) {
+        struct job *job = ingest->jobs->items[settlement->next_job % ingest->jobs->count];
+        if (job->open && !query_items(ingest, job))
+            return;
+    }
+    settlement->has_backlog = false;
+}
+
+void settlement_tick_job(struct ingest *ingest, struct job *job)
+{
+    if (evidence_refresh(ingest->jobs, job)) {
+        open_review_soon(job);
+        schedule_job(ingest->schedule, job); // a fixed-delay trigger may be due now
+    }
+    if (!job->open || !job->row)
+        return;
+    if (open_begin_review(ingest->jobs, job) && is_owner(job)) {
+        triggers_reconsider(ingest->schedule, job);
+        schedule_job(ingest->schedule, job);
+    }
+    open_tidy(ingest->jobs, job);
+    if (job->open)
+        (void)query_items(ingest, job);
+}
+
+// --- events and run requests ---
+
+static void settle_cause(struct ingest *ingest, struct job *job, struct open_item *item,
+                         const struct answer *answer)
+{
+    const struct attempts_key key = open_key(item);
+    const enum evidence_state state =
+        evidence_judge(ingest->jobs, job, evidence_query_horizon_ms(ingest->jobs, job), item->first_ms);
+    bool is_found = false;
+    for (size_t i = 0; i < answer->history.count; i++)
+        is_found |= strcmp(answer->history.items[i].job, job->name) == 0;
+    if (!is_found && state == EVIDENCE_ABANDONED)
+        schedule_close(ingest->schedule, job, &key, LEDGER_LOST,
+                       reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job)).packed);
+    else if (!is_found && state == EVIDENCE_KNOWN && ingest->self->wall_ms > item->last_ms + GRACE_MS)
+        schedule_close(ingest->schedule, job, &key, LEDGER_MISSED,
+                       key.trigger == OCCURRENCE_RUN_REQUEST ? REASON_CONST(NO_NODE_FOR_REQUEST)
+                                                             : REASON_CONST(CAUSE_EXPIRED));
+    else if (!is_found &&
+             (state == EVIDENCE_AWAITED || !is_owner(job) || ingest->self->wall_ms > item->last_ms))
+        return;
+    else if (is_owner(job) && item->first_ms < evidence_horizon_ms(ingest->jobs, job))
+        return; // the trigger would list it again
+    open_replace(job, item, NULL);
+}
+
+// --- due times ---
+
+// Returns the newest row of the range that has a record, or NULL if there is none.
+static const struct history_item *find_newest(const struct job *job, const struct open_item *item,
+                                              const struct answer *answer)
+{
+    const struct history_item *newest = NULL;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
+        if (due->incarnation == job->incarnation && due->key.schedule_version == item->schedule_version &&
+            due->key.trigger == item->trigger && hash_is_zero(&due->key.cause) &&
+            due->key.due_ms <= item->last_ms && (!newest || due->last_due_ms > newest->last_due_ms))
+            newest = due;
+    }
+    return newest;
+}
+
+// Returns true if the row shows that the due times before it were handled. A result without its claim does
+// not, because a failed disk may have lost their records.
+static bool covers_earlier(const struct history_item *due)
+{
+    bool is_claimed = false;
+    for (size_t i = 0; i < due->run_count; i++)
+        is_claimed |= due->runs[i].claimed_ms != 0;
+    return is_claimed || due->skip != LEDGER_OPEN;
+}
+
+// Returns the time up to which retention may have deleted the trigger's records, or INT64_MIN. No outcome is
+// written for those due times, because finding no record of them proves nothing.
+static int64_t expired_until_ms(const struct ingest *ingest, const struct job *job, const struct due *due,
+                                int64_t after_ms)
+{
+    const struct jobs_retention retention = jobs_retention(ingest->jobs, job->name);
+    int64_t last_ms = after_ms;
+    const uint64_t count = due_count_between(due, after_ms, ingest->self->wall_ms, UINT32_MAX, &last_ms);
+    if (!retention.keep_runs || count <= retention.keep_runs)
+        return retention.since_ms;
+    (void)due_count_between(due, after_ms, ingest->self->wall_ms, count - retention.keep_runs, &last_ms);
+    return MAX_OF(last_ms, retention.since_ms);
+}
+
+// Gives an outcome to the due times after the cursor of `state` and up to `until_ms`, which no node has
+// handled. `state` is a copy, so the trigger's real cursor stays where it is. Returns false if that is left
+// to the job's owner.
+static bool catch_up(struct ingest *ingest, struct job *job, struct trigger_state *state, int64_t until_ms)
+{
+    struct schedule *schedule = ingest->schedule;
+    const int64_t window_ms = misfire_window_ms(jobs_definition(ingest->jobs, job), state, until_ms);
+    const bool is_over = ingest->self->wall_ms > until_ms + window_ms + GRACE_MS;
+    const bool is_blocked = job->suspension && job->suspension->status == LEDGER_BLOCKED;
+    if (!is_over && (is_blocked || !(job->suspension ? is_owner(job) : schedule_can_claim(schedule, job))))
+        return false;
+    if (job->suspension) {
+        const struct ledger_skip skip = {.status = job->suspension->status,
+                                         .reason = job->suspension->reason};
+        (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
+        (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
+    } else if (is_over) {
+        (void)misfire_miss(schedule, job, state, until_ms);
+    } else {
+        misfire_catch_up_range(schedule, job, state, until_ms);
+    }
+    // What remains lies in a blackout that has not ended
+    const struct ledger_skip skip = {.status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT)};
+    (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
+    return true;
+}
+
+static void settle_range(struct ingest *ingest, struct job *job, struct open_item *item,
+                         const struct answer *answer)
+{
+    struct trigger_state state = job->triggers[item->trigger];
+    const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
+    const int64_t first_ms = item->first_ms;
+    struct open_item rest = *item;
+    const struct history_item *newest = find_newest(job, item, answer);
+    int64_t after_ms = newest ? MIN_OF(newest->last_due_ms, item->last_ms) : item->first_ms - 1;
+    if (!state.compiled)
+        return;
+    if (item->last_ms > ingest->self->wall_ms) { // the range was listed while the clock was ahead
+        bool is_left = due_count_between(state.compiled, item->first_ms - 1, ingest->self->wall_ms,
+                                         UINT32_MAX, &rest.last_ms);
+        if (!clock_is_sure(ingest->self))
+            return;
+        open_replace(job, item, is_left ? &rest : NULL);
+        open_review_soon(job);
+        return;
+    }
+    // After a record, no later one can have been deleted. Without any, all may have been.
+    const int64_t expired_ms = expired_until_ms(ingest, job, state.compiled, after_ms);
+    if (after_ms < item->first_ms && expired_ms >= item->last_ms && horizon_ms <= item->first_ms)
+        after_ms = item->last_ms;
+    if (after_ms < item->last_ms && horizon_ms <= item->last_ms) {
+        const int64_t known_after_ms = horizon_ms > after_ms ? horizon_ms - 1 : after_ms;
+        cursor_reset(&state.cursor, known_after_ms);
+        if (catch_up(ingest, job, &state, item->last_ms))
+            rest.last_ms = known_after_ms;
+    }
+    if (!due_count_between(state.compiled, after_ms, rest.last_ms, UINT32_MAX, &rest.last_ms) ||
+        !due_next(state.compiled, after_ms, &rest.first_ms)) {
+        open_replace(job, item, NULL);
+    } else if (evidence_judge(ingest->jobs, job, horizon_ms, rest.last_ms) == EVIDENCE_ABANDONED) {
+        const struct reason reason =
+            reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+        cursor_reset(&state.cursor, after_ms);
+        (void)schedule_skip_until(ingest->schedule, job, &state, rest.last_ms,
+                                  &(struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed});
+        open_replace(job, item, NULL);
+    } else if (rest.first_ms != item->first_ms || rest.last_ms != item->last_ms) {
+        open_replace(job, item, &rest);
+    }
+    if (newest && !covers_earlier(newest))
+        (void)open_add_range(job, &state, first_ms - 1, newest->key.due_ms - 1);
+}
+
+// Returns true if a node that is online did not answer the query.
+static bool is_incomplete(const struct ingest *ingest, const struct answer *answer)
+{
+    struct node_id id;
+    for (size_t i = 0; i < answer->unreachable_count; i++)
+        if (!fleet_find_node(ingest->fleet, answer->unreachable[i], &id) ||
+            fleet_is_counted(ingest->fleet, &id))
+            return true;
+    return false;
+}
+
+bool settlement_on_reply(struct ingest *ingest, struct answer *answer)
+{
+    if (answer->client < FIRST_CLIENT || answer->client - FIRST_CLIENT >= SETTLEMENT_QUERY_MAX)
+        return false;
+    struct settlement_query *query = &ingest->settlement.queries[answer->client - FIRST_CLIENT];
+    struct job *job = jobs_find(ingest->jobs, answer->job);
+    if (job && job->row)
+        open_tidy(ingest->jobs, job);
+    struct open_item *item =
+        job && job->incarnation == query->incarnation ? open_find(job, &query->item) : NULL;
+    if (item && may_settle(ingest, job) && query->return_count == ingest->fleet->contacts.return_count &&
+        !is_incomplete(ingest, answer)) {
+        if (open_is_range(item))
+            settle_range(ingest, job, item, answer);
+        else
+            settle_cause(ingest, job, item, answer);
+        schedule_job(ingest->schedule, job);
+    }
+    if (item && query->return_count != ingest->fleet->contacts.return_count)
+        open_review_soon(job);
+    query->is_used = false;
+    answer_end(ingest->answers, answer);
+    query_backlog(ingest);
+    return true;
+}

@@ -1,0 +1,230 @@
+#include "node/core/job/evidence.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+
+// Converting between the two clocks adds jitter, so the horizon moves only in steps of at least this size
+enum { STEP_MIN_MS = 1000 };
+
+static int64_t to_wall_ms(const struct self *self, int64_t monotonic_ms)
+{
+    return monotonic_ms == EVIDENCE_COMPLETE ? monotonic_ms
+                                             : self->wall_ms - ((int64_t)self->now_ms - monotonic_ms);
+}
+
+void evidence_reset(struct job *job)
+{
+    job->evidence = (struct evidence){0};
+}
+
+void evidence_on_ranked(struct jobs *jobs, struct job *job)
+{
+    // The owner keeps its job until another node takes over, even if it no longer ranks among the replicas
+    if (job->ownership.role == OWNER_STATE_NONE && !owner_is_replica(jobs, job)) {
+        job->evidence.replica_ms = 0;
+    } else if (!job->evidence.replica_ms) {
+        bool is_new = jobs->self->wall_ms - stamp_wall_ms(job->spec.since) < EVIDENCE_NEW_JOB_MS &&
+                      jobs_definition(jobs, job)->version == 1;
+        job->evidence.replica_ms = is_new ? 1 : jobs->self->now_ms;
+    }
+}
+
+// --- this node's own knowledge ---
+
+struct survey {
+    // Input: the nodes whose records are at hand anyway
+    const struct node_id *candidate; // may be NULL
+    bool skips_answered, skips_online;
+
+    struct evidence_claim claim;
+    int64_t awaited_ms;           // the horizon without expelled nodes
+    const struct node_id *latest; // the node that determines the horizon; an expelled one only if no other
+};
+
+// Returns the time up to which `node` may have been eligible for the job. Earlier definitions and earlier
+// labels are not kept, so any node may have matched them.
+static int64_t eligible_until_ms(const struct jobs *jobs, const struct job *job,
+                                 const struct directory_node *node)
+{
+    const struct definition *definition = job->former               ? job->former
+                                          : job->spec.runs_anywhere ? NULL
+                                                                    : jobs_definition(jobs, job);
+    if (!definition || (definition_allows_name(definition, node->name) &&
+                        (node->serial || labels_cover(&node->labels, &definition->where))))
+        return INT64_MAX;
+    if (definition->version == 1)
+        return EVIDENCE_COMPLETE;
+    return (int64_t)jobs->self->now_ms - (jobs->self->wall_ms - stamp_wall_ms(definition->stamp));
+}
+
+// Returns the time up to which a peer may have run the job without sending its records to this node.
+static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
+                               const struct contact_span *span)
+{
+    const struct evidence *evidence = &job->evidence;
+    if (!evidence->replica_ms)
+        return span->until_ms;
+    const int64_t from_ms =
+        MAX_OF(MAX_OF((int64_t)evidence->replica_ms, jobs->fleet->contacts.awake_ms), span->since_ms);
+    if (span->until_ms - from_ms >= EVIDENCE_SYNC_MS)
+        return EVIDENCE_COMPLETE;
+    const int64_t until_ms = MIN_OF(span->until_ms, from_ms);
+    const bool is_covered = evidence->takeover_ms && from_ms <= (int64_t)evidence->takeover_ms;
+    return is_covered ? MIN_OF(until_ms, evidence->known.horizon_ms) : until_ms;
+}
+
+static bool is_skipped(const struct jobs *jobs, const struct job *job, const struct survey *survey,
+                       const struct directory_node *node)
+{
+    const struct job_takeover_peer *peer =
+        survey->skips_answered ? FIND_BY(job->takeover.peers, job->takeover.peer_count, id, &node->id) : NULL;
+    // A node that leaves of its own accord hands over its records first
+    const bool has_left = !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT;
+    return node_id_equal(&node->id, &jobs->self->id) || has_left || (peer && peer->answered) ||
+           (survey->candidate && node_id_equal(&node->id, survey->candidate)) ||
+           (survey->skips_online && fleet_is_counted(jobs->fleet, &node->id));
+}
+
+static struct survey survey_nodes(const struct jobs *jobs, const struct job *job, struct survey survey)
+{
+    survey.claim.horizon_ms = survey.claim.lost_ms = survey.awaited_ms = EVIDENCE_COMPLETE;
+    for (const struct directory_node *node = NULL;
+         !job->spec.is_per_node && (node = directory_next(&jobs->self->directory, node));) {
+        if (is_skipped(jobs, job, &survey, node))
+            continue;
+        const struct contact_span span = contact_history_get(jobs->fleet, &node->id);
+        const int64_t eligible_ms = eligible_until_ms(jobs, job, node);
+        const int64_t until_ms = MIN_OF(unseen_until_ms(jobs, job, &span), eligible_ms);
+        if (!span.is_alive && !span.is_assumed)
+            survey.claim.lost_ms = MAX_OF(survey.claim.lost_ms, MIN_OF(span.until_ms, eligible_ms));
+        if (until_ms > survey.awaited_ms && (!node->is_revoked || !survey.latest))
+            survey.latest = &node->id;
+        if (!node->is_revoked)
+            survey.awaited_ms = MAX_OF(survey.awaited_ms, until_ms);
+        survey.claim.horizon_ms = MAX_OF(survey.claim.horizon_ms, until_ms);
+    }
+    return survey;
+}
+
+// --- combining the knowledge of several nodes ---
+
+// Returns the horizon of `claim` among nodes of which one reached the offline nodes until `lost_ms`. A node
+// that lost them much earlier has its own history of the time between, but knows nothing of theirs. It must
+// not vouch for the events and run requests that the other node brings along.
+static int64_t horizon_among(const struct evidence_claim *claim, int64_t lost_ms)
+{
+    bool is_outdated =
+        claim->lost_ms != EVIDENCE_COMPLETE && claim->lost_ms + EVIDENCE_PARTITION_MS < lost_ms;
+    return is_outdated ? MAX_OF(claim->horizon_ms, lost_ms) : claim->horizon_ms;
+}
+
+static struct evidence_claim combine(const struct evidence_claim *a, const struct evidence_claim *b)
+{
+    const int64_t lost_ms = MAX_OF(a->lost_ms, b->lost_ms);
+    return (struct evidence_claim){MIN_OF(horizon_among(a, lost_ms), horizon_among(b, lost_ms)), lost_ms};
+}
+
+// Times are sent as ages, so that the nodes' clocks need not agree.
+static uint64_t age_of(const struct self *self, int64_t at_ms)
+{
+    return at_ms == EVIDENCE_COMPLETE ? MESSAGE_AGE_NONE : (uint64_t)MAX_OF((int64_t)self->now_ms - at_ms, 0);
+}
+
+static int64_t time_of(const struct self *self, uint64_t age_ms)
+{
+    return age_ms > LIMIT_WALL_MS_MAX ? EVIDENCE_COMPLETE : (int64_t)self->now_ms - (int64_t)age_ms;
+}
+
+struct message_evidence evidence_report(const struct jobs *jobs, const struct job *job,
+                                        const struct node_id *candidate)
+{
+    const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.candidate = candidate}).claim;
+    return (struct message_evidence){age_of(jobs->self, own.horizon_ms), age_of(jobs->self, own.lost_ms)};
+}
+
+void evidence_begin_takeover(struct jobs *jobs, struct job *job)
+{
+    evidence_on_ranked(jobs, job);
+    job->evidence.replies = (struct evidence_claim){.horizon_ms = INT64_MAX, .lost_ms = EVIDENCE_COMPLETE};
+}
+
+void evidence_on_reply(const struct jobs *jobs, struct job *job, const struct message_evidence *report)
+{
+    const struct evidence_claim claim = {time_of(jobs->self, report->horizon_age_ms),
+                                         time_of(jobs->self, report->lost_age_ms)};
+    job->evidence.replies = combine(&job->evidence.replies, &claim);
+}
+
+void evidence_complete_takeover(const struct jobs *jobs, struct job *job)
+{
+    const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.skips_answered = true}).claim;
+    job->evidence.known = combine(&own, &job->evidence.replies);
+    job->evidence.takeover_ms = jobs->self->now_ms;
+}
+
+static bool is_owned(const struct job *job)
+{
+    return job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node;
+}
+
+bool evidence_refresh(const struct jobs *jobs, struct job *job)
+{
+    struct evidence_claim *known = &job->evidence.known;
+    if (!is_owned(job) || known->horizon_ms == EVIDENCE_COMPLETE)
+        return false;
+    const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){0}).claim;
+    const int64_t horizon_ms = horizon_among(&own, known->lost_ms);
+    if (horizon_ms > known->horizon_ms - STEP_MIN_MS)
+        return false;
+    known->horizon_ms = horizon_ms;
+    return true;
+}
+
+// --- judging occurrences ---
+
+int64_t evidence_horizon_ms(const struct jobs *jobs, const struct job *job)
+{
+    return to_wall_ms(jobs->self, is_owned(job)
+                                      ? job->evidence.known.horizon_ms
+                                      : survey_nodes(jobs, job, (struct survey){0}).claim.horizon_ms);
+}
+
+int64_t evidence_query_horizon_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.skips_online = true}).claim;
+    if (!is_owned(job))
+        return to_wall_ms(jobs->self, own.horizon_ms);
+    return to_wall_ms(
+        jobs->self, MIN_OF(horizon_among(&own, job->evidence.known.lost_ms), job->evidence.known.horizon_ms));
+}
+
+enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *job, int64_t horizon_ms,
+                                   int64_t at_ms)
+{
+    if (at_ms >= horizon_ms)
+        return EVIDENCE_KNOWN;
+    if (jobs->self->wall_ms - horizon_ms >= EVIDENCE_WAIT_MS)
+        return EVIDENCE_ABANDONED;
+    const struct survey survey = survey_nodes(jobs, job, (struct survey){.skips_online = !is_owned(job)});
+    bool is_expelled = at_ms >= to_wall_ms(jobs->self, survey.awaited_ms) &&
+                       at_ms < to_wall_ms(jobs->self, survey.claim.horizon_ms);
+    return is_expelled ? EVIDENCE_ABANDONED : EVIDENCE_AWAITED;
+}
+
+enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    return evidence_judge(jobs, job, evidence_horizon_ms(jobs, job), at_ms);
+}
+
+const char *evidence_awaited_name(const struct jobs *jobs, const struct job *job)
+{
+    const struct node_id *id = survey_nodes(jobs, job, (struct survey){.skips_online = true}).latest;
+    if (!id)
+        id = survey_nodes(jobs, job, (struct survey){0}).latest;
+    return id ? fleet_node_name(jobs->fleet, id) : "";
+}

@@ -1,0 +1,90 @@
+// evidence.h - from what time on the absence of a record proves that a job did not run (rule 13).
+//
+// Definitions, events and run requests reach every node, but outcomes reach only the job's replicas. A node
+// that finds no record of an occurrence therefore learns nothing, unless it would have received one. The
+// job's horizon is the time before which another node may have run the job unnoticed. The owner starts no
+// occurrence from before the horizon and writes no outcome for it (job/open_occurrences.h).
+//
+// Each node that may have run the job contributes a time, and the horizon is the latest of them:
+//
+//   the node answered our takeover                        none: the reply had its records
+//   it was in contact for EVIDENCE_SYNC_MS while we       none: anti-entropy has delivered its records
+//     were a replica
+//   it was in contact for a shorter time while we         the start of that time: later records were
+//     were a replica                                        sent to us when they were written
+//   otherwise                                             the last contact: each side of a partition runs
+//                                                           what falls due after it began
+//
+// Every takeover reply carries the sender's horizon, and the new owner adopts the earliest, because the reply
+// also has the records. One replica that was online all along thus removes the horizon, whereas any number
+// of nodes without knowledge do not. While a node owns the job, the horizon only moves back.
+//
+// Nothing here is stored. After a restart, the horizon is the time of that restart until peers answer
+// (membership/contact_history.h). A malicious member can report no horizon, which allows a duplicate run, or
+// a late one, which at worst postpones occurrences from before the takeover.
+#ifndef NODE_CORE_JOB_EVIDENCE_H
+#define NODE_CORE_JOB_EVIDENCE_H
+
+#include "proto/base/ids.h"
+#include "proto/peer/message.h"
+
+struct job;
+struct jobs;
+
+#define EVIDENCE_COMPLETE INT64_MIN // a horizon before all times
+
+enum {
+    // Time that anti-entropy is given to bring a new replica up to date, plus the time to notice a failure
+    EVIDENCE_SYNC_MS = 30 * 1000,
+    EVIDENCE_NEW_JOB_MS = 10 * 1000, // a node that becomes a replica of a job this young has missed nothing
+    // Nodes whose last contacts with offline peers differ by more than this were in different partitions
+    EVIDENCE_PARTITION_MS = 15 * 1000,
+    EVIDENCE_WAIT_MS = 24 * 3600 * 1000, // after this, occurrences before the horizon are closed as unknown
+};
+
+struct evidence_claim { // what one node, or several together, know about a job; monotonic times
+    int64_t horizon_ms;
+    int64_t lost_ms; // latest contact with a node that is now offline, or EVIDENCE_COMPLETE
+};
+
+struct evidence {
+    uint64_t replica_ms;  // monotonic time since which this node has been a replica, or 0 if it is none
+    uint64_t takeover_ms; // monotonic time at which this node last completed a takeover, or 0
+    struct evidence_claim known;   // the result of that takeover, or better
+    struct evidence_claim replies; // the replies to the takeover in progress, combined
+};
+
+enum evidence_state {
+    EVIDENCE_KNOWN,     // if there is no record, the occurrence did not run
+    EVIDENCE_AWAITED,   // a node that may know has not answered
+    EVIDENCE_ABANDONED, // those nodes were expelled, or have been offline for EVIDENCE_WAIT_MS
+};
+
+void evidence_reset(struct job *job); // for a new incarnation of the job
+// Notes whether this node is one of the job's replicas. Call whenever the job is ranked.
+void evidence_on_ranked(struct jobs *jobs, struct job *job);
+
+// Returns what this node reports about the job in its reply to a takeover by `candidate`.
+struct message_evidence evidence_report(const struct jobs *jobs, const struct job *job,
+                                        const struct node_id *candidate);
+void evidence_begin_takeover(struct jobs *jobs, struct job *job);
+void evidence_on_reply(const struct jobs *jobs, struct job *job, const struct message_evidence *report);
+// Sets the horizon. Call before the list of queried peers is cleared.
+void evidence_complete_takeover(const struct jobs *jobs, struct job *job);
+// Moves the horizon of an owned job back if peers have delivered their records. Returns true if it moved.
+bool evidence_refresh(const struct jobs *jobs, struct job *job);
+
+// Returns the horizon as a Unix time, or EVIDENCE_COMPLETE.
+int64_t evidence_horizon_ms(const struct jobs *jobs, const struct job *job);
+// Returns the horizon for the result of a history query that all online nodes have answered.
+int64_t evidence_query_horizon_ms(const struct jobs *jobs, const struct job *job);
+// Returns what the lack of a record means for something that could first have run at Unix time `at_ms`, given
+// one of the two horizons above.
+enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *job, int64_t horizon_ms,
+                                   int64_t at_ms);
+// Like evidence_judge() with evidence_horizon_ms().
+enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns the name of a node that may know more about the job, or "" if there is none.
+const char *evidence_awaited_name(const struct jobs *jobs, const struct job *job);
+
+#endif

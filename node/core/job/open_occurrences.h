@@ -1,0 +1,88 @@
+// open_occurrences.h - the occurrences of which this node cannot know whether they ran (job/evidence.h).
+//
+// Such an occurrence is neither started nor given an outcome. It is listed here until
+// ingest/open_settlement.h finds out what happened. The scheduler must go on to later due times, so the
+// trigger's cursor moves past the open ones, and this list is then the only trace of them. It is therefore
+// written to disk before any later claim, and its due times are passed to the next owner in the takeover
+// reply.
+//
+// An occurrence whose claim is known but whose result is not stays open in the attempt table and is not
+// listed.
+#ifndef NODE_CORE_JOB_OPEN_OCCURRENCES_H
+#define NODE_CORE_JOB_OPEN_OCCURRENCES_H
+
+#include "node/ledger/attempts_and_outcomes.h"
+#include "proto/peer/message.h"
+#include "proto/reason/reason.h"
+
+struct job;
+struct jobs;
+struct trigger_state;
+
+#define OPEN_META_PREFIX "open/" // followed by the job's name
+
+enum {
+    // Events and run requests listed per job. Further ones are not started either, but are not shown.
+    OPEN_CAUSE_MAX = 64,
+    OPEN_RANGE_MAX = MESSAGE_OPEN_MAX, // ranges of due times per job; beyond this, the oldest are joined
+};
+
+struct open_item { // a range of one trigger's due times, or one event or run request
+    uint64_t schedule_version;
+    uint16_t trigger;
+    struct hash cause; // zero for a range
+    // Unix times: the first and last due time, or when the cause arose and when it expires
+    int64_t first_ms, last_ms;
+};
+
+struct open_occurrences {
+    struct open_item *items; // owned
+    size_t count, capacity;
+    bool is_waiting;   // the owner has postponed something since it last reviewed the job, listed or not
+    bool is_unwritten; // the list differs from the one on disk
+    char *warning;     // owned; what `status` shows while anything is open, or NULL
+    uint64_t review_ms, interval_ms; // monotonic time of the next review, and the time since the last one
+    size_t next;                     // index of the next item to query in the current review
+};
+
+// Lists the trigger's unhandled due times before the horizon, up to `until_ms`, and moves the cursor past
+// them.
+void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms);
+// Returns true if an event or run request that arose at `at_ms` and has no record may have run, and lists it.
+bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_key *key, int64_t at_ms,
+                     int64_t expires_ms);
+// Lists the due times in (after_ms, until_ms]. Returns the last of them, or 0 if there is none.
+int64_t open_add_range(struct job *job, const struct trigger_state *state, int64_t after_ms,
+                       int64_t until_ms);
+void open_note_waiting(struct job *job); // for a postponed attempt or alert, which is not listed
+
+// Copies the ranges of due times for a takeover reply. Returns their number.
+size_t open_export(const struct job *job, struct message_open ranges[OPEN_RANGE_MAX]);
+// Adds the ranges from a peer's takeover reply, as far as they fit the job's schedule and lie in the past.
+void open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count);
+
+bool open_is_range(const struct open_item *item);
+struct attempts_key open_key(const struct open_item *item); // the key of the item's first occurrence
+// Returns the time up to which all of the trigger's due times are neither open nor unhandled.
+int64_t open_decided_ms(const struct job *job, const struct trigger_state *state);
+// Returns the listed item that equals `item`, or NULL. The pointer is valid until the list changes.
+struct open_item *open_find(const struct job *job, const struct open_item *item);
+// Removes a listed item. If `rest` is not NULL, it takes the item's place.
+void open_replace(struct job *job, struct open_item *item, const struct open_item *rest);
+// Returns why an occurrence of the job is open.
+struct reason open_explain(const struct jobs *jobs, const struct job *job);
+
+// Requests a review of the job at the next tick, because more may be known now.
+void open_review_soon(struct job *job);
+// Returns true if a review is due. The caller must then look at everything that was postponed again.
+bool open_begin_review(struct jobs *jobs, struct job *job);
+// Returns the next item to query in the current review, or NULL if none is left.
+const struct open_item *open_next_item(struct job *job);
+// Drops the items that are obsolete or have a record now, writes the list and updates the warning.
+void open_tidy(struct jobs *jobs, struct job *job);
+
+void open_load(struct jobs *jobs, const char *key, struct bytes value);
+void open_forget(struct jobs *jobs, struct job *job); // for a job that was deleted or replaced
+void open_free(struct open_occurrences *open);        // `open` may be NULL
+
+#endif

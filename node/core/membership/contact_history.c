@@ -1,0 +1,138 @@
+#include "node/core/membership/contact_history.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { CHECK_INTERVAL_MS = 10 * 1000 };
+
+void contact_history_deinit(struct contact_history *history)
+{
+    free(history->peers);
+    *history = (struct contact_history){0};
+}
+
+static struct contact_peer *find_peer(const struct contact_history *history, const struct node_id *id)
+{
+    size_t at;
+    return sorted_find(SORTED(history->peers, history->count, sorted_by_node), id, &at) ? &history->peers[at]
+                                                                                        : NULL;
+}
+
+static struct contact_peer *get_peer(struct contact_history *history, const struct node_id *id)
+{
+    size_t at;
+    if (!sorted_find(SORTED(history->peers, history->count, sorted_by_node), id, &at))
+        *SORTED_INSERT(history->peers, history->count, history->capacity, at) =
+            (struct contact_peer){.id = *id};
+    return &history->peers[at];
+}
+
+// Stores the time of the last contact with the peer, or deletes it if `wall_ms` is 0.
+static void store(struct fleet *fleet, struct contact_peer *peer, int64_t wall_ms)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    char key[sizeof CONTACT_META_PREFIX + 2 * NODE_ID_SIZE] = CONTACT_META_PREFIX;
+    hex_encode(peer->id.b, NODE_ID_SIZE, key + strlen(CONTACT_META_PREFIX));
+    if (wall_ms)
+        buffer_add_u64(&value, (uint64_t)wall_ms);
+    peer->stored_wall_ms = wall_ms;
+    outbox_write_meta(&fleet->self->outbox, key, buffer_view(&value));
+}
+
+void contact_history_load(struct fleet *fleet, const char *key, struct bytes value)
+{
+    struct node_id id;
+    struct reader reader = reader_of(value);
+    uint64_t wall_ms = reader_u64(&reader);
+    if (reader_is_done(&reader) && wall_ms <= LIMIT_WALL_MS_MAX &&
+        hex_decode(key + strlen(CONTACT_META_PREFIX), id.b, sizeof id.b))
+        get_peer(&fleet->contacts, &id)->stored_wall_ms = (int64_t)wall_ms;
+}
+
+void contact_history_wake(struct fleet *fleet)
+{
+    fleet->contacts.awake_ms = (int64_t)fleet->self->now_ms;
+}
+
+static void note_loss(struct fleet *fleet, struct contact_peer *peer, const struct members_node *member)
+{
+    struct contact_history *history = &fleet->contacts;
+    const int64_t now_ms = (int64_t)fleet->self->now_ms;
+    if (!history->last_suspicion_ms || now_ms - history->last_suspicion_ms > CONTACT_SERIES_MS)
+        history->first_suspicion_ms = now_ms;
+    history->last_suspicion_ms = now_ms;
+    peer->lost_ms = MAX_OF(member ? (int64_t)member->contact_ms : 0,
+                           MAX_OF(peer->since_ms, history->first_suspicion_ms - CONTACT_SUSPICION_MS));
+    if (peer->since_ms < history->awake_ms && peer->lost_ms < history->awake_ms)
+        peer->since_ms = 0; // not heard from since the suspension
+}
+
+void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
+{
+    const int64_t now_ms = (int64_t)fleet->self->now_ms;
+    const bool is_alive = fleet_state_of(fleet, id) == FLEET_ALIVE;
+    if (node_id_equal(id, &fleet->self->id))
+        return;
+    struct contact_peer *peer = get_peer(&fleet->contacts, id);
+    if (peer->is_alive && !is_alive)
+        note_loss(fleet, peer, gossip_find(fleet->gossip, id));
+    if (!peer->is_alive && is_alive && (!peer->since_ms || now_ms - peer->lost_ms > CONTACT_BRIEF_MS))
+        peer->since_ms = now_ms;
+    fleet->contacts.return_count += !peer->is_alive && is_alive;
+    if (is_alive && peer->stored_wall_ms)
+        store(fleet, peer, 0);
+    peer->is_alive = is_alive;
+}
+
+struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct contact_peer *peer = find_peer(&fleet->contacts, id);
+    const int64_t now_ms = (int64_t)fleet->self->now_ms;
+    const int64_t assumed_ms = fleet->contacts.awake_ms - CONTACT_RESTART_MS;
+    if (peer && peer->is_alive)
+        return (struct contact_span){.since_ms = peer->since_ms, .until_ms = now_ms, .is_alive = true};
+    if (peer && peer->since_ms && (peer->stored_wall_ms || peer->lost_ms >= assumed_ms))
+        return (struct contact_span){.since_ms = peer->since_ms, .until_ms = peer->lost_ms};
+    if (peer && peer->stored_wall_ms)
+        return (struct contact_span){
+            .until_ms = MIN_OF(now_ms - (fleet->self->wall_ms - peer->stored_wall_ms), assumed_ms)};
+    return (struct contact_span){.until_ms = assumed_ms, .is_assumed = true};
+}
+
+static bool reaches_half(const struct fleet *fleet)
+{
+    size_t count = 0, reached = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));) {
+        count += fleet_state_of(fleet, &node->id) != FLEET_LEFT;
+        reached += fleet_is_counted(fleet, &node->id);
+    }
+    return 2 * reached >= count;
+}
+
+void contact_history_tick(struct fleet *fleet)
+{
+    const struct self *self = fleet->self;
+    if (self->now_ms < fleet->contacts.check_ms || self->storage != EVENT_STORAGE_OK ||
+        !clock_is_trusted(self))
+        return;
+    fleet->contacts.check_ms = self->now_ms + CHECK_INTERVAL_MS;
+    const bool is_majority = reaches_half(fleet);
+    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
+        const struct contact_span span = contact_history_get(fleet, &node->id);
+        const int64_t absent_ms = (int64_t)self->now_ms - span.until_ms;
+        if (span.is_alive || node_id_equal(&node->id, &self->id) ||
+            !(node->is_revoked || (is_majority && absent_ms >= CONTACT_STORE_MS)))
+            continue;
+        struct contact_peer *peer = get_peer(&fleet->contacts, &node->id);
+        if (!peer->stored_wall_ms)
+            store(fleet, peer, MAX_OF(self->wall_ms - absent_ms, 1));
+    }
+}

@@ -1,0 +1,65 @@
+// contact_history.h - since when this node has been in contact with each peer, or when it lost contact.
+//
+// job/evidence.h uses these times to decide what a peer may have run without this node's knowledge.
+//
+// A peer that has not been heard from since this node started, or woke from a long suspension, may have run
+// anything in the meantime, so contact with it counts as lost only at that moment. The exception is a peer
+// that had already been offline for CONTACT_STORE_MS while this node reached at least half of the fleet, or
+// that was expelled. The time of its last contact is written to disk, once per absence. Otherwise one node
+// that is switched off for weeks would prevent every catch-up after a power cut.
+//
+// Times are monotonic milliseconds. They are signed, because a stored time can precede the machine's boot.
+#ifndef NODE_CORE_MEMBERSHIP_CONTACT_HISTORY_H
+#define NODE_CORE_MEMBERSHIP_CONTACT_HISTORY_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+struct fleet;
+
+#define CONTACT_META_PREFIX "contact/" // followed by the node id in hexadecimal
+
+enum {
+    CONTACT_STORE_MS = 600 * 1000,
+    CONTACT_BRIEF_MS = 10 * 1000, // a shorter interruption, such as a restart of the peer, is ignored
+    // An unheard peer counts as lost this long before our start, so that a quick restart postpones no run
+    CONTACT_RESTART_MS = 5000,
+    // In a large fleet a peer is probed rarely, so its last reply can be much older than its failure. The
+    // failure is assumed to lie at most this long before the first suspicion of a series.
+    CONTACT_SUSPICION_MS = 6000,
+    CONTACT_SERIES_MS = 20 * 1000, // suspicions that are at most this far apart have a common cause
+};
+
+struct contact_peer {
+    struct node_id id; // must be first, for sorted_by_node
+    bool is_alive;
+    int64_t since_ms;       // start of the latest uninterrupted contact, or 0 if there was none
+    int64_t lost_ms;        // end of that contact, unless the peer is alive
+    int64_t stored_wall_ms; // Unix time of the last contact as it is stored on disk, or 0
+};
+
+struct contact_history {
+    struct contact_peer *peers; // owned, sorted by id
+    size_t count, capacity;
+    int64_t awake_ms;                              // when this node started or woke from a long suspension
+    int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
+    uint64_t return_count;                         // number of times that a peer has come into contact
+    uint64_t check_ms;                             // next search for absences to store
+};
+
+struct contact_span {
+    int64_t since_ms, until_ms; // until_ms is the current time while the peer is alive
+    bool is_alive;
+    bool is_assumed; // until_ms is derived from this node's start, not from a reply of the peer
+};
+
+void contact_history_deinit(struct contact_history *history);
+// Notes that this node has started, or has woken up after a suspension that peers took for its death.
+void contact_history_wake(struct fleet *fleet);
+void contact_history_on_change(struct fleet *fleet, const struct node_id *id); // a member's state changed
+void contact_history_tick(struct fleet *fleet);                                // call once per second
+void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);
+// Returns the latest period of contact with a peer.
+struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id);
+
+#endif
