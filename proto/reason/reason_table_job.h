@@ -166,6 +166,7 @@
     /* What triggered a run */ \
     ROW(BACKFILL, OTHER, "backfill") \
     ROW(BY_BOOT, OTHER, "boot") \
+    ROW(BY_FILL_IN, OTHER, "its interval, while the clock repeats times that already ran") \
     ROW(BY_FILE, OTHER, "a file change") \
     ROW(BY_EVENT, OTHER, "event {event} from {source}") \
     ROW(BY_EXPIRED_EVENT, OTHER, "an event that has expired") \

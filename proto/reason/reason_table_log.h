@@ -119,6 +119,9 @@
     ROW(FINDING_RUNNER_FAILED, OTHER, \
         "no job can start on this node because the runner cannot write its journal; check the disk of the " \
         "node's directory, then restart the agent") \
+    ROW(FINDING_CLOCK_WENT_BACK, OTHER, \
+        "the clock went back: due times up to {until:time} have already run, so calendar jobs wait until " \
+        "then; interval jobs continue|; set the clock if it is wrong") \
     ROW(FINDING_CLOCK_UNTRUSTED, OTHER, \
         "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`") \
     ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}") \

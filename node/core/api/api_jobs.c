@@ -4,6 +4,8 @@
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
@@ -11,6 +13,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/interval_fill_in.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>
@@ -46,6 +49,11 @@ static int64_t due_after_ms(const struct api *api, const struct job *job, int64_
         bool has_one = fixed_delay_is(trigger) ? fixed_delay_due_ms(api->jobs, job, trigger, &due_ms) &&
                                                      (is_first || due_ms > after_ms)
                                                : next_trigger_due(trigger, after_ms, &due_ms);
+        int64_t behind_ms = fill_in_next_ms(api->ingest->schedule, job, trigger);
+        if (behind_ms > after_ms || (behind_ms && is_first)) { // the due times before it have already run
+            due_ms = behind_ms;
+            has_one = true;
+        }
         if (has_one && (!next_ms || due_ms < next_ms))
             next_ms = due_ms;
     }
@@ -192,6 +200,10 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     out->replicas = replicas;
     out->replica_count = rank.count;
     out->next_ms = api_job_next_ms(api, job);
+    // A lone node with a wrong clock counts on from its last saved time, which its clients do not know.
+    if (out->next_ms && !clock_is_trusted(api->self) && !api->self->clock.follows_peers &&
+        !job->spec.needs_clock)
+        out->next_ms -= api->self->clock.correction_ms;
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
     out->problem = state.problem ? state.problem : blackout.packed;

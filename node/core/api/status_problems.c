@@ -9,12 +9,14 @@
 #include "node/core/api/api.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
+#include "node/core/triggers/interval_fill_in.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -29,6 +31,8 @@
 enum {
     UNKNOWN_JOBS_SIZE = NAME_JOB_SIZE,        // room for the names of the jobs of a node that did not answer
     EXPIRY_WARNING_MS = 3 * 24 * 3600 * 1000, // warn this long before an operator's grant expires
+    // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
+    CURSOR_AHEAD_MS = 15000,
 };
 
 struct found {
@@ -406,6 +410,20 @@ static void find_own(const struct api *api, struct found *found)
         add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
 }
 
+// Reports that the clock is repeating due times that already ran (triggers/interval_fill_in.h).
+static void find_clock_behind(const struct api *api, struct found *found)
+{
+    int64_t until_ms = 0;
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        for (size_t k = 0; job->ownership.role == OWNER_STATE_OWNER && k < job->trigger_count; k++)
+            until_ms = MAX_OF(until_ms, fill_in_until_ms(api->ingest->schedule, &job->triggers[k]));
+    }
+    if (until_ms > api->self->wall_ms + CURSOR_AHEAD_MS)
+        add_problem(found, about_node(api, &api->self->id),
+                    reason_make(REASON_FINDING_CLOCK_WENT_BACK, until_ms));
+}
+
 // Reports a run that has been queued too long. Long-running jobs such as servers may be holding all slots.
 static void find_waiting(const struct api *api, struct found *found)
 {
@@ -422,6 +440,7 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
     if (find_excluded(api, &found))
         return;
     find_own(api, &found);
+    find_clock_behind(api, &found);
     find_waiting(api, &found);
     find_dead(api, &found);
     find_unanswered(api, since_ms, &found);

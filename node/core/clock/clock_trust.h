@@ -29,8 +29,9 @@
 //
 // When time has gone back permanently, records for future times are removed and the network process restarts,
 // which clears those times from memory too. After a jump back of less than CLOCK_BACK_MS the times simply
-// recur, and nothing runs twice. Records that peers wrote with a wrong clock are kept while our own clock
-// could be the wrong one, and removed once the peers agree with it.
+// recur, nothing runs twice, and interval jobs get fill-in runs (triggers/interval_fill_in.h). Records that
+// peers wrote with a wrong clock are kept while our own clock could be the wrong one, and removed once the
+// peers agree with it.
 //
 // After a clock step the peers are queried again. Until they reply, for at most CLOCK_QUERY_MS, the core
 // ignores the step and starts no calendar jobs. A new process also queries before it starts anything. A lone

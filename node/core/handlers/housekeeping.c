@@ -19,6 +19,7 @@
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/link_monitor.h"
+#include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -53,6 +54,7 @@ static void maintain_job(struct core *core, struct job *job)
     health_report_tick_job(&core->schedule, job);
     settlement_tick_job(&core->ingest, job);
     triggers_scan(&core->schedule, job);
+    fill_in_tick(&core->schedule, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     core->round.due_count += job->attempts.count;
     write_cursors(core, job);

@@ -39,6 +39,10 @@ struct trigger_drops {
     uint64_t count; // number of events dropped since first_ms
 };
 
+struct trigger_fill_in { // written by triggers/interval_fill_in.c
+    uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
+};
+
 // Run-time state of one trigger of a job.
 struct trigger_state {
     uint16_t trigger; // index in the definition
@@ -49,6 +53,7 @@ struct trigger_state {
     struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
     struct cursor cursor;
     struct trigger_drops drops;
+    struct trigger_fill_in fill_in;
     char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
 };
 

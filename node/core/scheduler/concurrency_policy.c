@@ -46,7 +46,8 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
                  runs_backfill_only(schedule, job);
-    bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key);
+    bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key) &&
+                    pending->cause != FRAME_SCHEDULED;
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
     return skips && (waits || is_event) ? DEFINITION_BUSY_QUEUE : busy;
 }

@@ -43,6 +43,25 @@ uint64_t check_paid_ns(const struct check *check, const struct definition_trigge
                               check_period_ns(trigger), check->context->boottime_ns);
 }
 
+static bool is_plain_interval(const struct definition *definition, const struct definition_trigger *trigger)
+{
+    return trigger->kind == DEFINITION_EVERY && !definition->blackout_count && !definition->not_before_ms &&
+           !definition->not_after_ms && !definition->max_clock_error_ms;
+}
+
+// Checks a fill-in run (core/triggers/interval_fill_in.h). Nothing proves that the clock went back, so each
+// occurrence costs one period, like a start with a clock offset.
+static int verify_fill_in(struct check *check, const struct definition_trigger *trigger)
+{
+    if (!is_plain_interval(&check->definition, trigger) || check->definition.due_count)
+        return check_deny(check, REASON_CLOCK_WRONG_FOR_JOB);
+    check->event_ms = check->key.due_ms = check->context->wall_ms;
+    check->costs_period = !replay_guard_attempt(check->context->replay_guard, &check->key);
+    if (check->costs_period && check_paid_ns(check, trigger) > check->context->boottime_ns)
+        return check_deny(check, REASON_CLOCK_WRONG_TOO_OFTEN);
+    return 0;
+}
+
 // Checks a start for which the network process reports that this machine's clock is off. Only interval jobs
 // that do not depend on wall time may then start, at most once per period.
 static int verify_offset(struct check *check)
@@ -51,10 +70,10 @@ static int verify_offset(struct check *check)
     const struct definition_trigger *trigger = &definition->triggers[check->start->trigger];
     if (!check->start->clock_offset_ms)
         return 0;
-    if (trigger->kind != DEFINITION_EVERY || definition->blackout_count || definition->not_before_ms ||
-        definition->not_after_ms || definition->max_clock_error_ms)
+    if (!is_plain_interval(definition, trigger))
         return check_deny(check, REASON_CLOCK_WRONG_FOR_JOB);
-    if (!trigger->from_end && check_paid_ns(check, trigger) > check->context->boottime_ns)
+    check->costs_period = !trigger->from_end;
+    if (check->costs_period && check_paid_ns(check, trigger) > check->context->boottime_ns)
         return check_deny(check, REASON_CLOCK_WRONG_TOO_OFTEN);
     return 0;
 }
@@ -155,6 +174,8 @@ int check_due(struct check *check)
         check_use_own_series(check);
         return verify_trigger(check);
     }
+    if (trigger->kind == DEFINITION_EVERY && !start->due_ms && !hash_is_zero(&start->cause_record))
+        return verify_fill_in(check, trigger);
     int outcome = trigger->kind == DEFINITION_EVERY || due_has_calendar(trigger) ? verify_offset(check) : 0;
     if (outcome)
         return outcome;

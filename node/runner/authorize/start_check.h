@@ -81,6 +81,7 @@ struct check {
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
     size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit
     int64_t event_ms;       // time of the trigger event, or 0 for scheduled and manual runs
+    bool costs_period;      // the start is charged to its interval trigger (start_rate_limit.h)
     struct account user;    // account to run as; only the name is set if the lookup failed
     // Why the account lookup failed, or 0; the reason code takes the user name as its argument
     enum reason_code user_error;

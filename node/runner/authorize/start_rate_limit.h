@@ -8,7 +8,7 @@
 // An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
 // reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
 // boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
-// two.
+// two. Fill-in runs (core/triggers/interval_fill_in.h) draw on the same bucket.
 //
 // Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
 // of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in

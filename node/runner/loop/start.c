@@ -160,9 +160,12 @@ static void record_interval(struct runner *runner, const struct check *check)
                                           .trigger = start->trigger,
                                           .last = check->key,
                                           .started_ns = check->context->boottime_ns};
-    if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
+    if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !check->costs_period))
         return;
-    if (!trigger->from_end)
+    const struct rate_limit_interval *last =
+        rate_limit_find_interval(&runner->rate_limit, &started.job, started.trigger);
+    started.paid_ns = last ? last->paid_ns : 0;
+    if (check->costs_period)
         started.paid_ns = check_period_ns(trigger) / check_task_count(check) + check_paid_ns(check, trigger);
     rate_limit_record_interval(&runner->rate_limit, &started);
 }

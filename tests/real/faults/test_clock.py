@@ -87,6 +87,25 @@ class ClockJumps(fleet_case.FleetCase):
         self.set_clock(one, 0)
         self.check_recovered(one, mark)
 
+    def test_interval_job_continues_after_boot_in_the_past(self):
+        one = self.clocked("one", HOUR_MS // 3)  # so that the clock never falls behind the build time
+        self.fleet.environment.update(one.environment)
+        one.init()
+        one.start()
+        mark = three_nodes.Mark(self.fleet.path("mark"))
+        one.add("tick", "--every", "1s", "--shell", mark.line)
+        fleet.wait_until(mark.starts, 60, "the job runs")
+        one.stop()
+        self.set_clock(one, 0)
+        known = len(mark.starts())
+        one.start()
+        fleet.wait_until(lambda: len(mark.starts()) >= known + 4, 60, "the job runs with the clock behind")
+        self.assertIn("finding_clock_went_back", str(one.status()).lower())
+        self.set_clock(one, HOUR_MS // 3)
+        known = len(mark.starts())
+        fleet.wait_until(lambda: len(mark.starts()) >= known + 3, 60, "the job runs with the corrected clock")
+        fleet.wait_until(lambda: not one.status()["problems"], 90, "no problems are reported")
+
     def test_token_and_key_expiry_are_not_extended_by_clock_jump(self):
         one = self.clocked("one", 0)
         self.fleet.environment.update(one.environment)  # commands on this node see the same wrong clock

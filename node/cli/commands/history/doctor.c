@@ -36,6 +36,7 @@ static const struct advice {
     {REASON_FINDING_RUNNER_FAILED, "disk", NULL, false},
     {REASON_FINDING_ZONE_DATA_DIFFERS, "zone", NULL, false},
     {REASON_FINDING_CLOCK_UNTRUSTED, "clock", "katydid clock", false},
+    {REASON_FINDING_CLOCK_WENT_BACK, "clock", "katydid clock", false},
     {REASON_FINDING_UNCONFINED, "confinement", "katydid status --node", false},
     {REASON_FINDING_ISOLATED, "port", "ip address", false},
     {REASON_FINDING_KEY_EXPIRING, "key", "katydid key list", false},

@@ -41,6 +41,8 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
         return FRAME_UPSTREAM;
     case DEFINITION_FILE:
         return FRAME_FILE;
+    case DEFINITION_EVERY:
+        return FRAME_SCHEDULED;
     default:
         return FRAME_EVENT;
     }
@@ -117,6 +119,8 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
         return member_events_explain(sources, &key->cause);
     case DEFINITION_FILE:
         return reason_make(REASON_BY_FILE);
+    case DEFINITION_EVERY:
+        return reason_make(REASON_BY_FILL_IN);
     case DEFINITION_AFTER:
         return completions_explain(sources, job, key);
     case DEFINITION_ALERT:

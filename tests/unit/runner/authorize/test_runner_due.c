@@ -275,6 +275,31 @@ static void claimed_clock_offset_cannot_speed_up_a_job(void **state)
     support_attack_denied(runner, &start, 4, "reported to be wrong");
 }
 
+static void fill_in_runs_are_limited_to_one_per_period(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct definition_trigger every = {.kind = DEFINITION_EVERY, .period_ms = 60000};
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    definition.triggers = &every;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.cause_record.b[0] = 1;
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "attempt");
+    start.cause_record.b[0] = 2;
+    support_attack_started(runner, &start);
+    start.cause_record.b[0] = 3;
+    start.attempt = 2; // posing as a retry saves nothing
+    support_attack_denied(runner, &start, 4, "only once per period");
+    definition = support_runner_definition(runner, "counted", "true");
+    definition.triggers = &every;
+    definition.due_count = 3;
+    start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.cause_record.b[0] = 1;
+    support_attack_denied(runner, &start, 4, "reported to be wrong");
+}
+
 static void unknown_zone_and_unpinned_local_zone_are_denied(void **state)
 {
     struct support_runner *runner = *state;
@@ -562,6 +587,7 @@ int main(int argc, char **argv)
         TEST(nothing_begins_after_its_deadline),
         TEST(claimed_clock_offset_cannot_speed_up_a_job),
         TEST(jitter_and_spread_make_the_window_wider),
+        TEST(fill_in_runs_are_limited_to_one_per_period),
         TEST(unknown_zone_and_unpinned_local_zone_are_denied),
         TEST(a_backfill_starts_the_due_times_of_its_range_once),
         TEST(run_request_is_bound_to_job_nodes_and_window),
