@@ -91,6 +91,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_DIR", .help = "the default for --dir", .heading = "Read by the katydid command"},
     {"KATYDID_KEYS", .help = "the default for --keys"},
     {"KATYDID_PASSPHRASE", .help = "the passphrase for your keys, instead of a prompt"},
+    {"TZDIR", .help = "the directory of the time zone files; the agent passes it on to jobs, and `service "
+                      "install` to the service"},
     {"VISUAL, EDITOR", .help = "the editor for `katydid edit`"},
     {"NO_COLOR, COLUMNS", .help = "turn off color; set the output width"},
     {0},

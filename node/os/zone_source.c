@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,18 @@
 #include "node/os/file.h"
 #include "proto/base/limits.h"
 #include "proto/record/definition.h"
+
+const char *zone_source_chosen_folder(void)
+{
+    const char *folder = getenv("TZDIR");
+    return folder && folder[0] == '/' ? folder : NULL;
+}
+
+const char *zone_source_folder(void)
+{
+    const char *folder = zone_source_chosen_folder();
+    return folder ? folder : ZONE_SOURCE_DEFAULT_FOLDER;
+}
 
 bool zone_source_is_name(const char *name)
 {
@@ -63,8 +76,12 @@ int zone_source_read_link(const char *path, char *out, size_t size)
     char target[PATH_MAX] = "";
     if (readlink(path, target, sizeof target - 1) < 0)
         return -errno;
-    const char *start = strstr(target, "zoneinfo/");
-    int length = start ? snprintf(out, size, "%s", start + strlen("zoneinfo/")) : 0;
+    const char *folder = zone_source_folder(), *start = strstr(target, "zoneinfo/");
+    if (start)
+        start += strlen("zoneinfo/");
+    else if (strncmp(target, folder, strlen(folder)) == 0 && target[strlen(folder)] == '/')
+        start = target + strlen(folder) + 1;
+    int length = start ? snprintf(out, size, "%s", start) : 0;
     return length > 0 && (size_t)length < size ? 0 : -EINVAL;
 }
 

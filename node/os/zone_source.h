@@ -4,9 +4,13 @@
 
 #include "proto/base/bytes.h"
 
-#define ZONE_SOURCE_FOLDER     "/usr/share/zoneinfo"
-#define ZONE_SOURCE_LOCAL_FILE "/etc/localtime"
+#define ZONE_SOURCE_DEFAULT_FOLDER "/usr/share/zoneinfo"
+#define ZONE_SOURCE_LOCAL_FILE     "/etc/localtime"
 
+// Returns the value of $TZDIR if that is an absolute path, or else NULL.
+const char *zone_source_chosen_folder(void);
+// Returns the directory of the zone files: $TZDIR, as in the C library, or else the default.
+const char *zone_source_folder(void);
 // Returns true if `name` is a relative path without dots, which cannot escape the zone directory.
 bool zone_source_is_name(const char *name);
 // Loads the TZif data of a zone into the empty buffer `out`. `name` is a POSIX rule ("TZ=JST-9") or a file in

@@ -1,6 +1,7 @@
 #include "node/cli/jobfile/zone_file.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,12 +16,23 @@
 #include "proto/base/typo_suggestion.h"
 #include "proto/record/definition.h"
 
+struct path {
+    char text[PATH_MAX];
+};
+
+static struct path in_zone_folder(const char *name)
+{
+    struct path path;
+    snprintf(path.text, sizeof path.text, "%s/%s", zone_source_folder(), name);
+    return path;
+}
+
 // Suggests a zone for a misspelled name, comparing it with the full names or the cities in zone.tab.
 static struct typo_hint suggest_zone(const char *name)
 {
     struct typo full = {.typed = name}, city = {.typed = name};
     char line[512], zone[TYPO_WORD_SIZE_MAX + 1];
-    FILE *table = fopen(ZONE_SOURCE_FOLDER "/zone.tab", "re");
+    FILE *table = fopen(in_zone_folder("zone.tab").text, "re");
     while (table && fgets(line, sizeof line, table)) {
         if (line[0] == '#' || sscanf(line, "%*s %*s %40s", zone) != 1 || !strchr(zone, '/'))
             continue;
@@ -31,7 +43,8 @@ static struct typo_hint suggest_zone(const char *name)
     }
     if (table)
         fclose(table);
-    return typo_hint(&full, "see " ZONE_SOURCE_FOLDER " or write UTC");
+    snprintf(line, sizeof line, "see %.60s or write UTC", zone_source_folder());
+    return typo_hint(&full, line);
 }
 
 static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_SIZE])
@@ -42,9 +55,9 @@ static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_F
         snprintf(ret_why, ZONE_FILE_WHY_SIZE,
                  "not the name of a time zone; use one like Europe/Berlin or UTC");
     else if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
-        snprintf(ret_why, ZONE_FILE_WHY_SIZE, "%s/%s: %s", ZONE_SOURCE_FOLDER, name,
+        snprintf(ret_why, ZONE_FILE_WHY_SIZE, "%s/%s: %s", zone_source_folder(), name,
                  error ? strerror(-error) : zone_outcome_text(outcome));
-    else if (access(ZONE_SOURCE_FOLDER "/Europe/Berlin", F_OK) == 0)
+    else if (access(in_zone_folder("Europe/Berlin").text, F_OK) == 0)
         snprintf(ret_why, ZONE_FILE_WHY_SIZE, "unknown time zone here; %s", suggest_zone(name).text);
     else
         snprintf(ret_why, ZONE_FILE_WHY_SIZE,
@@ -86,7 +99,7 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
         return true;
     }
     int error =
-        strlen(name) < ZONE_FILE_NAME_SIZE ? zone_source_load(ZONE_SOURCE_FOLDER, name, &bytes) : -EINVAL;
+        strlen(name) < ZONE_FILE_NAME_SIZE ? zone_source_load(zone_source_folder(), name, &bytes) : -EINVAL;
     bool is_builtin = zone_link_is_utc(name) && bytes_equal(buffer_view(&bytes), zone_utc_file());
     int outcome = error || is_builtin ? 0 : zone_decode(buffer_view(&bytes), &zone);
     if (error || outcome)
@@ -99,12 +112,12 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
 
 static bool is_original(const char *name, struct bytes copy)
 {
-    char path[sizeof ZONE_SOURCE_FOLDER + ZONE_FILE_NAME_SIZE];
+    const struct path path = in_zone_folder(name);
     CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct stat status;
-    snprintf(path, sizeof path, ZONE_SOURCE_FOLDER "/%.63s", name);
-    return zone_source_is_name(name) && stat(path, &status) == 0 && (size_t)status.st_size == copy.size &&
-           zone_source_read(path, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
+    return zone_source_is_name(name) && stat(path.text, &status) == 0 &&
+           (size_t)status.st_size == copy.size && zone_source_read(path.text, &bytes) == 0 &&
+           bytes_equal(buffer_view(&bytes), copy);
 }
 
 // Searches the zone names in the file `list` for a zone whose data equals `copy`. Returns true and writes its
@@ -135,7 +148,7 @@ static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_wh
     char name[ZONE_FILE_NAME_SIZE] = "UTC";
     struct zone *zone = NULL;
     if (is_always_utc(copy) || find_original("/etc/timezone", copy, name) ||
-        find_original(ZONE_SOURCE_FOLDER "/zone.tab", copy, name))
+        find_original(in_zone_folder("zone.tab").text, copy, name))
         return zone_file_open(name, ret_zone, ret_why);
     int outcome = zone_decode(copy, &zone);
     if (outcome)
@@ -153,8 +166,8 @@ static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_w
     snprintf(rule, sizeof rule, DEFINITION_ZONE_RULE "%s", text);
     if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why) || zone_file_open(rule, ret_zone, ret_why))
         return true;
-    snprintf(ret_why, ZONE_FILE_WHY_SIZE,
-             "the time zone of this machine, %.60s, is not in " ZONE_SOURCE_FOLDER, text);
+    snprintf(ret_why, ZONE_FILE_WHY_SIZE, "the time zone of this machine, %.50s, is not in %.50s", text,
+             zone_source_folder());
     return false;
 }
 

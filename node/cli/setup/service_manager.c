@@ -6,6 +6,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "node/os/zone_source.h"
 #include "proto/base/text.h"
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
@@ -31,6 +32,7 @@ static const char SYSTEMD[] =
          "\n"
          "[Service]\n"
          "Type=notify\n"
+         "@ZONE_UNIT@"
          "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
          "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
          "# A reload switches to the current binary and options without stopping running jobs.\n"
@@ -55,11 +57,13 @@ static const char SYSTEMD[] =
 
 static const char OPENRC[] =
     "#!/sbin/openrc-run\n" HEAD "\n"
+    "@ZONE_SHELL@"
     "description=\"katydid, one schedule on many machines\"\n"
     "supervisor=supervise-daemon\n"
     "# The supervisor caches this command, so the options are read at each start.\n"
     "command=/bin/sh\n"
-    "command_args=\"-c '" READ_OPTIONS "; exec @PROGRAM@ agent --dir @DIR@ \\$KATYDID_OPTIONS'\"\n"
+    "command_args=\"-c '" READ_OPTIONS
+    "; export TZDIR; exec @PROGRAM@ agent --dir @DIR@ \\$KATYDID_OPTIONS'\"\n"
     "error_log=/var/log/katydid.log\n"
     "respawn_delay=3\n"
     "respawn_max=0\n"
@@ -92,12 +96,14 @@ static const char PROCD[] =
     "#!/bin/sh /etc/rc.common\n" HEAD "USE_PROCD=1\n"
     "START=95\n"
     "STOP=10\n"
+    "@ZONE_SHELL@"
     "\n"
     "start_service() {\n"
     "\t[ -e @DIR@/runner/pin ] && [ ! -e @DIR@/runner/left ] || return 0\n"
     "\t" READ_OPTIONS "\n"
     "\tprocd_open_instance\n"
     "\tprocd_set_param command @PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
+    "\t[ -z \"$TZDIR\" ] || procd_set_param env TZDIR=\"$TZDIR\"\n"
     "\tprocd_set_param respawn 3600 3 0\n"
     "\tprocd_set_param term_timeout 20\n"
     "\tprocd_set_param stderr 1\n"
@@ -242,7 +248,13 @@ static bool replace(const char **text, const char *word, const char *by, struct 
 void manager_write(const struct manager *manager, const char *program, const char *directory,
                    struct buffer *out)
 {
+    const char *zones = zone_source_chosen_folder();
+    bool has_zones = zones && manager_is_plain_path(zones);
+    AUTO_FREE char *unit = has_zones ? print_new("Environment=TZDIR=%s\n", zones) : NULL;
+    AUTO_FREE char *shell = has_zones ? print_new("export TZDIR=%s\n", zones) : NULL;
     for (const char *text = manager->text; *text;)
-        if (!replace(&text, "@PROGRAM@", program, out) && !replace(&text, "@DIR@", directory, out))
+        if (!replace(&text, "@PROGRAM@", program, out) && !replace(&text, "@DIR@", directory, out) &&
+            !replace(&text, "@ZONE_UNIT@", unit ? unit : "", out) &&
+            !replace(&text, "@ZONE_SHELL@", shell ? shell : "", out))
             buffer_add_u8(out, (uint8_t)*text++);
 }

@@ -40,7 +40,7 @@ bool manager_serves(const struct manager *manager, const char *directory);
 // Returns true if the path is absolute and needs no quoting in any of the service files.
 bool manager_is_plain_path(const char *path);
 // Appends the service file for `program` and the node `directory` to `out`. Both must pass
-// manager_is_plain_path().
+// manager_is_plain_path(). The service gets the caller's $TZDIR, if that passes too.
 void manager_write(const struct manager *manager, const char *program, const char *directory,
                    struct buffer *out);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/calendar/instant.h"
+#include "node/os/zone_source.h"
 
 static char **find_entry(const struct environment *environment, const char *name)
 {
@@ -42,6 +43,8 @@ void environment_init(struct environment *environment, const struct definition *
     environment_set(environment, "LOGNAME", account->name);
     environment_set(environment, "SHELL", "/bin/sh");
     environment_set(environment, "LANG", "C.UTF-8");
+    if (zone_source_chosen_folder())
+        environment_set(environment, "TZDIR", zone_source_chosen_folder());
     for (size_t i = 0; i < definition->environment_count; i++)
         environment_set(environment, definition->environment[i].key, definition->environment[i].value);
     hex_encode(run->run.b, sizeof run->run.b, run_text);

@@ -2,8 +2,8 @@
 //
 // The defaults PATH, HOME, USER, LOGNAME, SHELL and LANG come first, then the definition's variables, which
 // may override them. Last come KATYDID_JOB, KATYDID_RUN, KATYDID_DUE, KATYDID_ATTEMPT, KATYDID_NODE,
-// KATYDID_CAUSE and the details of the cause, which cannot be overridden. Nothing is inherited from the
-// agent's environment.
+// KATYDID_CAUSE and the details of the cause, which cannot be overridden. Only TZDIR is inherited from the
+// agent's environment, as one more default.
 #ifndef NODE_RUNNER_EXEC_ENVIRONMENT_H
 #define NODE_RUNNER_EXEC_ENVIRONMENT_H
 

@@ -15,7 +15,7 @@
 void zone_files_init(struct zone_files *files)
 {
     *files = (struct zone_files){
-        .folder = ZONE_SOURCE_FOLDER, .local = ZONE_SOURCE_LOCAL_FILE, .local_rule = ZONE_SOURCE_RULE_FILE};
+        .folder = zone_source_folder(), .local = ZONE_SOURCE_LOCAL_FILE, .local_rule = ZONE_SOURCE_RULE_FILE};
 }
 
 void zone_files_deinit(struct zone_files *files)

@@ -25,7 +25,7 @@ struct zone_file {
 };
 
 struct zone_files {
-    const char *folder;       // "/usr/share/zoneinfo"
+    const char *folder;       // $TZDIR or "/usr/share/zoneinfo"
     const char *local;        // "/etc/localtime"
     const char *local_rule;   // "/etc/TZ"
     struct zone_file **items; // owned

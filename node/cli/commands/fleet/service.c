@@ -22,6 +22,7 @@
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/zone_source.h"
 #include "node/runner/disk/agent_dir.h"
 
 #define PACKAGED_PROGRAM "/usr/bin/katydid"
@@ -273,7 +274,8 @@ static int put_unit(const struct service *service)
 {
     const struct manager *manager = service->manager;
     if (manager_has_package(manager) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
-        strcmp(service->directory, LOCATION_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
+        strcmp(service->directory, LOCATION_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0 &&
+        !zone_source_chosen_folder())
         return COMMAND_DONE;
     CLEANUP(buffer_deinit) struct buffer text = {0};
     manager_write(manager, service->program, service->directory, &text);
