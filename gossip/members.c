@@ -177,6 +177,8 @@ static uint64_t node_digest(const struct members_node *node)
     hasher_add_u64(&hasher, node->zones.knows_none);
     for (size_t i = 0; i < COUNT_OF(node->zones.unknown) && node->zones.unknown[i]; i++)
         hasher_add_u64(&hasher, node->zones.unknown[i]);
+    for (size_t i = 0; i < COUNT_OF(node->zones.rules) && node->zones.rules[i]; i++)
+        hasher_add_u64(&hasher, node->zones.rules[i]);
     for (size_t i = 0; i < node->address_count; i++) {
         hasher_add_u64(&hasher, (uint64_t)node->addresses[i].ip_size << 16 | node->addresses[i].port);
         hasher_add(&hasher, node->addresses[i].ip, node->addresses[i].ip_size);

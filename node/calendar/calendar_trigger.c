@@ -120,6 +120,35 @@ uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, 
     return count;
 }
 
+int64_t trigger_local_ms(const struct trigger *trigger, int64_t due_ms)
+{
+    int64_t local_s;
+    if (trigger->kind != TRIGGER_CRON || trigger->zone == zone_utc())
+        return 0;
+    if (cron_is_moved(&trigger->cron, trigger->zone, trigger->rules, due_ms, &local_s))
+        return local_s * 1000;
+    return due_ms + zone_offset_at(trigger->zone, due_ms / 1000).utc_offset_s * 1000LL;
+}
+
+int64_t trigger_reduce_shift_ms(const struct trigger *trigger, int64_t shift_ms)
+{
+    if (trigger->kind != TRIGGER_CRON || llabs(shift_ms) > LIMIT_ZONE_SHIFT_MS_MAX)
+        return 0;
+    if (trigger->cron.hours != (1U << 24) - 1)
+        return shift_ms;
+    return shift_ms % (trigger->cron.minutes == (1ULL << 60) - 1 ? 60 * 1000 : 3600 * 1000);
+}
+
+int64_t trigger_shift_ms(const struct trigger *trigger, int64_t due_ms, int64_t local_ms)
+{
+    int64_t own_local_ms = local_ms ? trigger_local_ms(trigger, due_ms) : 0;
+    if (!own_local_ms || own_local_ms == local_ms)
+        return 0;
+    // jump_s is the first occurrence of the local time, or the DST jump that skips it.
+    return trigger_reduce_shift_ms(trigger,
+                                   zone_local_at(trigger->zone, local_ms / 1000).jump_s * 1000 - due_ms);
+}
+
 void trigger_explain(const struct trigger *trigger, const char *zone_name, char *out)
 {
     switch (trigger->kind) {

@@ -56,6 +56,17 @@ int64_t trigger_period_ms(const struct trigger *trigger, int64_t around_ms);
 uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, int64_t until_ms,
                                uint64_t max, int64_t *ret_last_ms);
 
+// Returns the local time that a due time of a cron trigger stands for, in ms since 1970-01-01T00:00:00. If
+// DST moved the due time, that is the skipped time. Returns 0 for other triggers and in UTC.
+int64_t trigger_local_ms(const struct trigger *trigger, int64_t due_ms);
+// Takes a due time and its local time, as computed with any rules for the zone. Returns how much later that
+// local time comes by this trigger's rules, reduced by trigger_reduce_shift_ms(). Returns 0 if `local_ms` is
+// 0 or the difference exceeds LIMIT_ZONE_SHIFT_MS_MAX.
+int64_t trigger_shift_ms(const struct trigger *trigger, int64_t due_ms, int64_t local_ms);
+// Returns the part of a change of the UTC offset that moves due times. An hourly trigger, for example, is not
+// moved by whole hours.
+int64_t trigger_reduce_shift_ms(const struct trigger *trigger, int64_t shift_ms);
+
 // Describes the trigger in English in `out` (EXPLAIN_TEXT_SIZE bytes). `zone_name` may be NULL.
 void trigger_explain(const struct trigger *trigger, const char *zone_name, char *out);
 // Returns how a DST change affects this due time. Interval triggers are never affected.

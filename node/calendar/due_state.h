@@ -15,6 +15,10 @@ struct due {
     struct trigger *trigger; // owned
     int64_t after_ms;        // exclusive lower bound of due times
     int64_t last_ms;         // inclusive upper bound of due times
+    // The latest claimed due time, and how much later its local time comes by our zone rules
+    int64_t claimed_ms;
+    int32_t shift_ms;
+    int32_t zone_lag_ms; // see due_set_zone_lag()
     size_t blackout_count;
     struct blackout blackouts[];
 };

@@ -162,7 +162,10 @@ void due_free(struct due *due)
 bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms)
 {
     int64_t due_ms;
-    if (!trigger_next(due->trigger, MAX_OF(after_ms, due->after_ms), &due_ms) || due_ms > due->last_ms)
+    bool has_one = trigger_next(due->trigger, MAX_OF(after_ms, due->after_ms), &due_ms);
+    if (has_one && due_ms > due->claimed_ms && due_ms <= due->claimed_ms + due->shift_ms)
+        has_one = trigger_next(due->trigger, due->claimed_ms + due->shift_ms, &due_ms);
+    if (!has_one || due_ms > due->last_ms)
         return false;
     *ret_due_ms = due_ms;
     return true;
@@ -181,8 +184,36 @@ int64_t due_period_ms(const struct due *due, int64_t around_ms)
 uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max,
                            int64_t *ret_last_ms)
 {
-    return trigger_count_between(due->trigger, MAX_OF(after_ms, due->after_ms),
-                                 MIN_OF(until_ms, due->last_ms), max, ret_last_ms);
+    uint64_t count = 0;
+    after_ms = MAX_OF(after_ms, due->after_ms);
+    until_ms = MIN_OF(until_ms, due->last_ms);
+    if (due->shift_ms > 0) { // count separately before and after the repeated local times
+        count = trigger_count_between(due->trigger, after_ms, MIN_OF(until_ms, due->claimed_ms), max,
+                                      ret_last_ms);
+        after_ms = MAX_OF(after_ms, due->claimed_ms + due->shift_ms);
+    }
+    return count + trigger_count_between(due->trigger, after_ms, until_ms, max - count, ret_last_ms);
+}
+
+void due_set_claimed(struct due *due, int64_t due_ms, int64_t local_ms)
+{
+    due->claimed_ms = due_ms;
+    due->shift_ms = (int32_t)trigger_shift_ms(due->trigger, due_ms, local_ms);
+}
+
+int64_t due_claimed_shift_ms(const struct due *due)
+{
+    return due->shift_ms;
+}
+
+void due_set_zone_lag(struct due *due, int64_t lag_ms)
+{
+    due->zone_lag_ms = (int32_t)trigger_reduce_shift_ms(due->trigger, lag_ms);
+}
+
+int64_t due_lag_ms(const struct due *due)
+{
+    return MAX_OF(MAX_OF(due->zone_lag_ms, -due->shift_ms), 0);
 }
 
 const struct trigger *due_trigger(const struct due *due)

@@ -50,6 +50,21 @@ uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t unti
 // limits.
 const struct trigger *due_trigger(const struct due *due);
 
+// --- other rules for the same time zone (core/job/local_due_times.h) ---
+
+// Notes the latest claimed due time and its local time. If that local time comes later by our rules,
+// due_next() and due_count_between() leave out the due times up to it, because they have been claimed
+// already.
+void due_set_claimed(struct due *due, int64_t due_ms, int64_t local_ms);
+// Returns how much later the local time given to due_set_claimed() comes by our rules; negative if earlier.
+int64_t due_claimed_shift_ms(const struct due *due);
+// Notes that other rules, which were in use until recently, put each local time `lag_ms` later than ours.
+void due_set_zone_lag(struct due *due, int64_t lag_ms);
+// Returns for how long a due time may still have been in the future by such other rules, or 0.
+int64_t due_lag_ms(const struct due *due);
+
+// --- blackouts ---
+
 // Returns true if `at_ms` is in a blackout (a period in which the job must not start). Sets *ret_end_ms to
 // the latest end of the blackouts that contain that time.
 bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_ms);

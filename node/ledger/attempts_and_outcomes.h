@@ -59,6 +59,7 @@ struct attempts_row { // one occurrence and its attempts
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     int64_t settled_ms;        // wall time of the latest result or skip record
+    int64_t local_ms;          // the local time named by the occurrence's first known claim, or 0
     // Wall time at which the occurrence entered this node's run queue, or 0. It is saved here when the
     // occurrence leaves the queue without starting, for example because this node must take over the job
     // again.

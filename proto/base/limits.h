@@ -11,6 +11,9 @@ enum {
     LIMIT_LABEL_VALUE_SIZE_MAX = 63,
     LIMIT_TEXT_SIZE_MAX = 1024, // maximum size of a reason, note or address
 
+    // Largest difference between two nodes' rules for one time zone that is still matched up by local time
+    LIMIT_ZONE_SHIFT_MS_MAX = 3 * 3600 * 1000,
+
     // Signed records.
     LIMIT_RECORD_SIZE_MAX = 64 * 1024, // a complete envelope
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,

@@ -344,6 +344,7 @@ static const struct codec_field METRICS_FIELDS[] = {
                 struct control_count, &OUTCOME),
     CODEC_NUMBERS(22, struct control_metrics, late_counts, late_bucket_count, METRICS_BUCKET_COUNT, 0, 0),
     CODEC_ANY(23, struct control_metrics, late_sum_ms),
+    CODEC_ANY(30, struct control_metrics, zones_differing),
     CODEC_PARTS(24, struct control_metrics, traffic, traffic_count, METRICS_ROW_COUNT_MAX,
                 struct control_traffic, &TRAFFIC),
 };

@@ -389,6 +389,7 @@ struct control_metrics {
     int64_t clock_offset_ms; // offset from the median of the other clocks
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs_owned, running, waiting;
+    uint32_t zones_differing; // time zones in use on which the nodes disagree, or which some lack
     enum member_storage storage;
     // Storage used, its limit, and free disk space; all 0 if not yet measured
     uint64_t storage_bytes, storage_max_bytes, disk_free_bytes;

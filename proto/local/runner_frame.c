@@ -184,6 +184,11 @@ static void offset(struct wire *wire, struct frame *frame)
     int64_t *offset_ms = &frame->start.clock_offset_ms;
     WIRE_NUMBER(wire, *offset_ms, 8);
     wire_check(wire, *offset_ms >= -LIMIT_WALL_MS_MAX && *offset_ms <= LIMIT_WALL_MS_MAX);
+    int64_t shift_ms = frame->start.zone_shift_ms;
+    WIRE_NUMBER(wire, shift_ms, 8);
+    wire_check(wire, shift_ms >= -LIMIT_ZONE_SHIFT_MS_MAX && shift_ms <= LIMIT_ZONE_SHIFT_MS_MAX);
+    if (!wire->out)
+        frame->start.zone_shift_ms = (int32_t)shift_ms;
 }
 
 static void data(struct wire *wire, struct frame *frame)

@@ -115,6 +115,9 @@ struct frame_start {
     uint64_t sent_boottime_ns; // clock_boottime_ns() when sent
     // Encoded only in START: the network process's estimate of this machine's clock error.
     int64_t clock_offset_ms; // true time minus local time, or 0 if the clock is right
+    // Encoded only in START: due_ms was computed with other rules for the job's time zone, and the same local
+    // time comes this much later by this machine's. The runner verifies and remembers that instant instead.
+    int32_t zone_shift_ms;
 };
 
 // Identifies another node's request to check whether a job could start here. The runner returns it unchanged

@@ -336,7 +336,7 @@ enum {
     TAKEOVER_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1,
     PROMISE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4 + 8 + 8 + 4,
     OPEN_SIZE = 8 + 2 + 8 + 8,
-    CURSOR_SIZE = 8 + 2 + 8,
+    CURSOR_SIZE = 8 + 2 + 8 + 1,
 };
 
 static void takeover_job(struct wire *wire, struct arena *arena, void *item)
@@ -380,6 +380,12 @@ static void cursor(struct wire *wire, struct arena *arena, void *item)
     WIRE_NUMBER(wire, cursor->schedule_version, 8);
     WIRE_NUMBER(wire, cursor->trigger, 2);
     WIRE_NUMBER(wire, cursor->decided_ms, 8);
+    bool has_local_time = cursor->local_ms != 0;
+    wire_bool(wire, &has_local_time);
+    if (!has_local_time)
+        return;
+    WIRE_NUMBER(wire, cursor->claimed_ms, 8);
+    WIRE_NUMBER(wire, cursor->local_ms, 8);
 }
 
 static void run(struct wire *wire, struct arena *arena, void *item)

@@ -234,6 +234,7 @@ struct message_cursor {
     uint64_t schedule_version;
     uint16_t trigger;
     int64_t decided_ms;
+    int64_t claimed_ms, local_ms; // as in struct ledger_cursor
 };
 
 #define MESSAGE_AGE_NONE UINT64_MAX

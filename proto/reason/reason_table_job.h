@@ -31,6 +31,7 @@
     ROW(OWNER_TOO_OLD, OTHER, \
         "the job needs {feature}, but {node} is too old; upgrade it, then run `katydid restart`") \
     ROW(TRIGGER_INVALID, OTHER, "trigger {trigger:number}: {error}") \
+    ROW(ZONE_RULES_CHANGED, OTHER, "a change of the time zone data passed over this local time") \
     ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine: install or update tzdata") \
     ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \
     ROW(ZONE_NAME_TOO_LONG, OTHER, "the time zone's name is too long") \
@@ -180,6 +181,8 @@
     ROW(BY_ALERT_STILL_FAILING, OTHER, "alert: a job is still failing") \
     ROW(BY_ALERT_RECOVERED, OTHER, "alert: a job has recovered") \
     ROW(BY_ALERT_FAILED_AND_RECOVERED, OTHER, "alert: a job failed and has recovered") \
+    ROW(BY_ALERT_ZONES_DIFFER, OTHER, "alert: time zone data differs between nodes") \
+    ROW(BY_ALERT_ZONES_AGREE, OTHER, "alert: time zone data agrees again") \
     ROW(BY_ALERT_NODE_OFFLINE, OTHER, "alert: a node is offline") \
     ROW(BY_ALERT_NODE_ONLINE, OTHER, "alert: a node is back online")
 // clang-format on

@@ -73,6 +73,8 @@
     ROW(LOG_ADOPTED, OTHER, "adopted the run, which was still in progress") \
     ROW(LOG_EXECUTOR_DIED, OTHER, "{node} died after claiming attempt {attempt:number}") \
     ROW(LOG_RETRY, OTHER, "retrying as attempt {attempt:number} (attempt {previous:number}: {outcome})") \
+    ROW(LOG_WAITS_FOR_LOCAL_TIME, OTHER, \
+        "waits until {until:time}, when the run is due by this node's time zone data; update tzdata") \
     ROW(LOG_WRONG_CLOCK_RUN_ENDED, OTHER, "a run that started while the clock was wrong has ended: {outcome}")
 
 // Entries that `katydid why` derives from the run history, and its explanations for a due time that has no
@@ -156,7 +158,8 @@
         "two nodes are named {node}: jobs pinned to that name run on the newer one; to remove the older " \
         "one, run `katydid expel {id}`") \
     ROW(FINDING_ZONE_DATA_DIFFERS, OTHER, \
-        "time zone data differs from that of node {node}: {here} here, {there} there") \
+        "time zone data differs for {zone} from that of node {node}: {here} here, {there} there; jobs " \
+        "follow the rules on {counting}|; update tzdata on all nodes") \
     ROW(FINDING_ZONE_UNKNOWN, OTHER, "{cause:reason}") \
     ROW(FINDING_KEY_EXPIRING, OTHER, \
         "the key of operator {operator} expires in {left:duration}, which stops the jobs it signed " \

@@ -193,6 +193,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_SPAN(10, struct ledger_claim, step_ms),
     CODEC_INSTANT(11, struct ledger_claim, at_ms),
     CODEC_ANY(12, struct ledger_claim, is_rerun),
+    CODEC_INSTANT(13, struct ledger_claim, local_ms),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};
@@ -318,6 +319,8 @@ static const struct codec_field CURSOR_FIELDS[] = {
     CODEC_ID_OR_ZERO(5, struct ledger_cursor, target),
     CODEC_INSTANT(6, struct ledger_cursor, decided_ms),
     CODEC_PART(7, struct ledger_cursor, epoch, &EPOCH),
+    CODEC_INSTANT(8, struct ledger_cursor, claimed_ms),
+    CODEC_INSTANT(9, struct ledger_cursor, local_ms),
 };
 static const struct codec_record CURSOR = {CODEC_ROWS(CURSOR_FIELDS, struct ledger_cursor),
                                            .read = ledger_check_cursor};

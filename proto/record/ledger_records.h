@@ -73,6 +73,9 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
     int64_t at_ms;
+    // The local time that the due time stands for, in ms since 1970-01-01T00:00:00, by the zone rules of the
+    // occurrence's first owner. 0 unless the trigger is a cron expression outside UTC.
+    int64_t local_ms;
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
@@ -137,6 +140,7 @@ struct ledger_cursor {
     uint16_t trigger;
     struct node_id target;
     int64_t decided_ms;
+    int64_t claimed_ms, local_ms; // the due time and local time of the latest claim that has one, or 0
     struct ledger_epoch epoch;
 };
 

@@ -4,6 +4,7 @@
 
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/member_records.pb-c.h"
+#include "proto/record/signed_envelope.h"
 
 _Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -22,6 +23,28 @@ bool member_knows_zone(const struct member_zones *zones, uint32_t tag)
     for (size_t i = 0; i < COUNT_OF(zones->unknown); i++)
         is_unknown |= zones->unknown[i] == tag;
     return !is_unknown;
+}
+
+enum { OFFSET_BITS = 18, HASH_BITS = 22, TAG_MASK = 0xffffff };
+
+uint64_t member_zone_rules(uint32_t tag, uint32_t changes_hash, int32_t utc_offset_s)
+{
+    return (uint64_t)(tag & TAG_MASK) << (HASH_BITS + OFFSET_BITS) |
+           (uint64_t)(changes_hash & ((1U << HASH_BITS) - 1)) << OFFSET_BITS |
+           (uint64_t)(utc_offset_s + (1 << (OFFSET_BITS - 1)));
+}
+
+int32_t member_zone_offset_s(uint64_t rules)
+{
+    return (int32_t)(rules & ((1U << OFFSET_BITS) - 1)) - (1 << (OFFSET_BITS - 1));
+}
+
+uint64_t member_find_zone_rules(const struct member_zones *zones, uint32_t tag)
+{
+    for (size_t i = 0; i < COUNT_OF(zones->rules) && zones->rules[i]; i++)
+        if (zones->rules[i] >> (HASH_BITS + OFFSET_BITS) == (tag & TAG_MASK))
+            return zones->rules[i];
+    return 0;
 }
 
 static void member_read_address(struct codec *codec, void *out)
@@ -72,6 +95,11 @@ static void member_read_alive(struct codec *codec, void *out)
         alive->features.tags[i] = in->features[i];
         codec_check(codec, in->features[i] != 0);
     }
+    codec_check(codec, in->n_zone_rules <= COUNT_OF(alive->zones.rules));
+    for (size_t i = 0; i < in->n_zone_rules && !codec->failed; i++) {
+        alive->zones.rules[i] = in->zone_rules[i];
+        codec_check(codec, in->zone_rules[i] != 0);
+    }
 }
 
 static void member_write_alive(const void *in, struct arena *scratch, void *message)
@@ -87,6 +115,9 @@ static void member_write_alive(const void *in, struct arena *scratch, void *mess
     out->features = (uint32_t *)(uintptr_t)alive->features.tags;
     while (out->n_features < COUNT_OF(alive->features.tags) && alive->features.tags[out->n_features])
         out->n_features++;
+    out->zone_rules = (uint64_t *)(uintptr_t)alive->zones.rules;
+    while (out->n_zone_rules < COUNT_OF(alive->zones.rules) && alive->zones.rules[out->n_zone_rules])
+        out->n_zone_rules++;
     if (!alive->clone.ip_size)
         out->copy = NULL;
 }
@@ -122,6 +153,21 @@ static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member
                                           .read = member_read_alive, .write = member_write_alive};
 
 CODEC_FUNCTIONS(member_alive, struct member_alive, ALIVE);
+
+void member_alive_fit(struct member_alive *alive)
+{
+    enum { MARGIN_SIZE = 16 }; // for counters that grow before the record is signed
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    for (size_t i = COUNT_OF(alive->zones.rules); i-- > 0;) {
+        if (!alive->zones.rules[i])
+            continue;
+        buffer_clear(&body);
+        member_alive_encode(alive, &body);
+        if (body.size + MARGIN_SIZE <= LIMIT_RUMOR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE)
+            return;
+        alive->zones.rules[i] = 0;
+    }
+}
 
 static const struct codec_field LEAVE_FIELDS[] = {
     CODEC_COUNTER(1, struct member_leave, generation),

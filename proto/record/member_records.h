@@ -18,6 +18,7 @@ enum {
 enum {
     MEMBER_ZONE_DATA_SIZE = 16,
     MEMBER_UNKNOWN_ZONE_COUNT_MAX = 16,
+    MEMBER_ZONE_RULES_COUNT_MAX = 24,
 };
 
 enum member_storage { MEMBER_STORAGE_OK, MEMBER_STORAGE_FULL, MEMBER_STORAGE_FAILED };
@@ -38,6 +39,8 @@ struct member_zones {
     bool knows_none;
     // member_zone_tag of each unknown zone, followed by zeroes
     uint32_t unknown[MEMBER_UNKNOWN_ZONE_COUNT_MAX];
+    // The node's rules for the zones that jobs use (member_zone_rules), followed by zeroes
+    uint64_t rules[MEMBER_ZONE_RULES_COUNT_MAX];
 };
 
 struct member_alive {
@@ -87,6 +90,12 @@ struct member_suspicion {
 
 uint32_t member_zone_tag(const char *name); // hash of a zone name; never 0
 bool member_knows_zone(const struct member_zones *zones, uint32_t tag);
+// Packs a node's rules for one zone into a nonzero number: 24 bits of the zone's tag, 22 bits of a hash of
+// its coming offset changes, and its current UTC offset. Equal rules give equal numbers.
+uint64_t member_zone_rules(uint32_t tag, uint32_t changes_hash, int32_t utc_offset_s);
+int32_t member_zone_offset_s(uint64_t rules);
+// Returns the rules that a node announces for the zone, or 0 if it announces none.
+uint64_t member_find_zone_rules(const struct member_zones *zones, uint32_t tag);
 
 // A generation identifies one start of a node's agent. It is a count of starts followed by this many random
 // bits, so that machines cloned from one disk do not produce the same run ids. member_next_generation returns
@@ -102,6 +111,9 @@ static inline uint64_t member_next_generation(uint64_t last, uint32_t random_bit
 
 int member_alive_decode(struct bytes body, struct arena *arena, struct member_alive *ret) WARN_UNUSED;
 void member_alive_encode(const struct member_alive *alive, struct buffer *out);
+// Drops zone rules from the end until the encoded record fits in an envelope. They are the only part that is
+// optional, and a node with very many addresses and resources has no room for all of them.
+void member_alive_fit(struct member_alive *alive);
 int member_leave_decode(struct bytes body, struct arena *arena, struct member_leave *ret) WARN_UNUSED;
 void member_leave_encode(const struct member_leave *leave, struct buffer *out);
 int member_suspicion_decode(struct bytes body, struct arena *arena, struct member_suspicion *ret) WARN_UNUSED;

@@ -74,6 +74,14 @@ groups:
           summary: "The clock of {{ $labels.node }} is not trusted, or is more than 2 s off from the other nodes"
           next: "katydid clock"
 
+      - alert: KatydidTimeZonesDiffer
+        expr: max by (job) (katydid_time_zones_differing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes have different rules for a time zone that a job uses; update tzdata"
+          next: "katydid doctor"
+
       - alert: KatydidStorageFailing
         expr: min by (job, node) (katydid_storage_ok) == 0
         for: 2m

@@ -321,6 +321,29 @@ static int write_node_alert(struct client *client, const struct alert *alert, st
     return client_end(client);
 }
 
+// --- time zones ---
+
+static int write_zones_alert(struct client *client, const struct alert *alert, struct alert_message *message)
+{
+    struct control_reply reply;
+    snprintf(message->subject, sizeof message->subject, "time-zones");
+    if (alert->kind == ALERT_RECOVERED) {
+        set_title(message, "time zone data agrees again");
+        add_line(message, "the online nodes have the same rules for all time zones that jobs use");
+        return COMMAND_DONE;
+    }
+    set_title(message, "%stime zone data differs between nodes",
+              alert->kind == ALERT_REMINDER ? "still: " : "");
+    add_line(message, "since %s, a node has other rules for a job's time zone, or none",
+             time_text(alert->bad_ms).text);
+    RETURN_IF_ERROR(client_query_self(client, &reply));
+    for (size_t i = 0; i < reply.is.status.problem_count; i++)
+        if (reason_code(reply.is.status.problems[i]) == REASON_FINDING_ZONE_DATA_DIFFERS)
+            add_line(message, "%s", reason_text(reply.is.status.problems[i]).text);
+    buffer_add_text(&message->text, "\nkatydid doctor\n");
+    return COMMAND_DONE;
+}
+
 int alert_message_write(struct client *client, const struct alert *alert, const char *channel,
                         struct alert_message *message)
 {
@@ -335,7 +358,9 @@ int alert_message_write(struct client *client, const struct alert *alert, const 
     RETURN_IF_ERROR(client_query_self(client, &reply));
     snprintf(message->node, sizeof message->node, "%s", reply.is.status.node_name);
     snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
-    if (alert) {
+    if (alert && alert_is_of_zones(alert)) {
+        status = write_zones_alert(client, alert, message);
+    } else if (alert) {
         status = alert->status ? write_job_alert(client, alert, message)
                                : write_node_alert(client, alert, message);
     } else {

@@ -31,6 +31,17 @@ struct node_id alert_subject(const char *job, uint64_t incarnation)
     return subject;
 }
 
+struct node_id alert_zones_subject(void)
+{
+    return alert_subject("time zones", 0); // no job can have this name
+}
+
+bool alert_is_of_zones(const struct alert *alert)
+{
+    const struct node_id subject = alert_zones_subject();
+    return node_id_equal(&alert->subject, &subject);
+}
+
 struct hash alert_encode(const struct alert *alert)
 {
     struct hash cause = {.b = {[AT_MARK] = MARK,
@@ -71,6 +82,8 @@ enum reason_code alert_reason(const struct hash *cause)
         return REASON_BY_ALERT;
     if (alert.status)
         return OF_JOBS[alert.kind];
+    if (alert_is_of_zones(&alert))
+        return alert.kind == ALERT_RECOVERED ? REASON_BY_ALERT_ZONES_AGREE : REASON_BY_ALERT_ZONES_DIFFER;
     return alert.kind == ALERT_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
 }
 

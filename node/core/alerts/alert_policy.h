@@ -49,6 +49,9 @@ struct alert {
 };
 
 struct node_id alert_subject(const char *job, uint64_t incarnation);
+// The subject of alerts about time zone data on which the nodes disagree (job/zone_agreement.h)
+struct node_id alert_zones_subject(void);
+bool alert_is_of_zones(const struct alert *alert);
 struct hash alert_encode(const struct alert *alert);
 bool alert_decode(const struct hash *cause, struct alert *ret_alert) WARN_UNUSED;
 // Returns the reason code that explains why the alert encoded in `cause` is being sent

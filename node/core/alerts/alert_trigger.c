@@ -153,6 +153,22 @@ static void add_node(struct scan *scan, const struct members_node *member)
     subject->state.good_ms = is_offline ? 0 : LIMIT_WALL_MS_MAX;
 }
 
+// Records whether the nodes disagree on a time zone that a job uses.
+static void add_zones(struct scan *scan)
+{
+    const struct self *self = scan->schedule->self;
+    const struct node_id id = alert_zones_subject();
+    const bool differs = self->zones.differing_count > 0;
+    struct subject *subject = differs ? get_subject(scan, &id) : find_subject(scan, &id);
+    if (!subject)
+        return;
+    subject->has_state = true;
+    subject->state.is_bad = differs;
+    subject->state.bad_ms =
+        differs ? MAX_OF(self->wall_ms - (int64_t)(self->now_ms - self->zones.differing_ms), 1) : 0;
+    subject->state.good_ms = differs ? 0 : LIMIT_WALL_MS_MAX;
+}
+
 static void add_nodes(struct scan *scan)
 {
     const struct members *members = gossip_members(scan->schedule->fleet->gossip);
@@ -160,6 +176,7 @@ static void add_nodes(struct scan *scan)
         return;
     for (size_t i = 0; i < members->count; i++)
         add_node(scan, members->nodes[i]);
+    add_zones(scan);
 }
 
 static bool lacks_report(const struct subject *subject)

@@ -100,18 +100,24 @@ static void add_rest(struct found *found)
     free(found->unlisted);
 }
 
-// Reports nodes whose time zone database version differs from this node's.
+static const char *release_of(const char *version)
+{
+    return version[0] ? version : "unknown";
+}
+
+// Reports the time zones that jobs use and for which another node has other rules (job/zone_agreement.h).
 static void compare_zone_data(const struct api *api, struct found *found)
 {
-    const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; api->self->zones.version[0] && i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
-        if (members_is_self(members, node) || !members_is_live(node) || !node->zone_data[0] ||
-            strcmp(node->zone_data, api->self->zones.version) == 0)
-            continue;
-        add_problem(found, about_node(api, &node->id),
-                    reason_make(REASON_FINDING_ZONE_DATA_DIFFERS, fleet_node_name(api->fleet, &node->id),
-                                api->self->zones.version, node->zone_data));
+    const struct zones *zones = &api->self->zones;
+    for (size_t i = 0; i < zones->count; i++) {
+        const struct zones_agreement *agreement = &zones->items[i].agreement;
+        const struct members_node *node = gossip_find(api->fleet->gossip, &agreement->other);
+        if (node)
+            add_problem(found, about_node(api, &node->id),
+                        reason_make(REASON_FINDING_ZONE_DATA_DIFFERS, zones->items[i].name,
+                                    fleet_node_name(api->fleet, &node->id), release_of(zones->version),
+                                    release_of(node->zone_data),
+                                    fleet_node_name(api->fleet, &agreement->counting)));
     }
 }
 

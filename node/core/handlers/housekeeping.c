@@ -10,6 +10,8 @@
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
+#include "node/core/job/local_due_times.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
@@ -34,11 +36,23 @@ enum {
     CURSOR_WRITE_MS = 1800 * 1000,
 };
 
+// Returns true if zone rules differ and the owner has yet to write down the latest claimed local time. It may
+// know that time only from a takeover reply, which neither its disk nor new replicas have seen.
+static bool is_local_time_unsaved(const struct core *core, const struct job *job,
+                                  const struct trigger_state *state)
+{
+    const struct cursor *cursor = &state->cursor;
+    return cursor->is_claim_unwritten && job->ownership.role == OWNER_STATE_OWNER &&
+           cursor->claimed_ms <= cursor->decided_ms &&
+           (local_due_repeated_ms(state) || zone_agreement_rules(&core->jobs, job));
+}
+
 static void write_cursors(struct core *core, struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count && job->row; i++) {
         struct trigger_state *state = &job->triggers[i];
-        if (state->cursor.decided_ms - state->cursor.written_ms < CURSOR_WRITE_MS ||
+        if ((state->cursor.decided_ms - state->cursor.written_ms < CURSOR_WRITE_MS &&
+             !is_local_time_unsaved(core, job, state)) ||
             open_decided_ms(job, state) < state->cursor.decided_ms)
             continue;
         const struct ledger_cursor cursor =
@@ -100,6 +114,7 @@ static void start_round(struct core *core)
     replication_tick(&core->ledger);
     stall_detection_tick(core);
     anti_entropy_tick(&core->ledger);
+    zone_agreement_tick(&core->jobs);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);

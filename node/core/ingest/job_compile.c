@@ -16,8 +16,10 @@
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/query/pending_answer.h"
@@ -75,6 +77,12 @@ static void compile_all(struct ingest *ingest, struct job *job)
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     const char *problem;
     const struct zone *zone = zones_find(ingest->self, definition->zone, &problem);
+    struct zones_item *item =
+        job->spec.zone_tag ? zones_find_item(&ingest->self->zones, definition->zone) : NULL;
+    if (item && !item->tag) {
+        item->tag = job->spec.zone_tag;
+        ingest->self->zones.compare_ms = 0;
+    }
     jobs_clear_problem(job);
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
@@ -89,6 +97,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
     job->spec.zone_requested_ms = 0;
     for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++)
         compile_trigger(job, definition, &job->triggers[i], zone);
+    zone_agreement_apply(ingest->jobs, job);
 }
 
 static bool is_ahead(const struct ingest *ingest, uint64_t since)
@@ -370,6 +379,18 @@ void jobs_on_time_jump(struct ingest *ingest)
 
 // --- time zones ---
 
+// Adds the job's waiting attempts again, because their local times may come later by new zone rules.
+static void delay_pending(struct ingest *ingest, struct job *job)
+{
+    for (size_t i = job->pending.count; i-- > 0;) {
+        const struct attempts_key *key = &job->pending.items[i].key;
+        if (key->due_ms + local_due_shift_ms(job, key) <= MAX_OF(key->due_ms, job->pending.items[i].start_ms))
+            continue;
+        const struct jobs_pending pending = jobs_remove_pending(ingest->jobs, job, i);
+        jobs_add_pending(job, &pending);
+    }
+}
+
 static void recompile_zone(struct ingest *ingest, const char *zone)
 {
     for (size_t i = 0; i < ingest->jobs->count; i++) {
@@ -380,8 +401,11 @@ static void recompile_zone(struct ingest *ingest, const char *zone)
         compile_all(ingest, job);
         check_runnable(ingest, job);
         suspension_update(ingest->schedule, job);
-        if (ingest->self->is_ready)
-            owner_enqueue(ingest->jobs, job);
+        delay_pending(ingest, job);
+        if (!ingest->self->is_ready)
+            continue;
+        owner_enqueue(ingest->jobs, job);
+        schedule_job(ingest->schedule, job);
     }
 }
 
@@ -401,6 +425,7 @@ static void set_zone_version(struct ingest *ingest, struct bytes line)
     if (memcmp(version, ingest->self->zones.version, sizeof version) == 0)
         return;
     memcpy(ingest->self->zones.version, version, sizeof version);
+    ingest->self->zones.compare_ms = 0;
     fleet_renew_later(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }
@@ -418,6 +443,7 @@ static void announce_zones(struct ingest *ingest)
     }
     if (unknown_count && !loaded_count)
         summary = (struct member_zones){.knows_none = true};
+    memcpy(summary.rules, zones->announced.rules, sizeof summary.rules);
     if (summary.knows_none == zones->announced.knows_none &&
         memcmp(summary.unknown, zones->announced.unknown, sizeof summary.unknown) == 0)
         return;
@@ -447,6 +473,7 @@ void jobs_on_zone(struct ingest *ingest, const struct frame *frame)
                          : reason_make(REASON_ZONE_UNKNOWN, item->name))
                         .packed);
     announce_zones(ingest);
+    zone_agreement_loaded(ingest->jobs, item, old);
     recompile_zone(ingest, item->name);
     zone_free(old);
 }

@@ -12,6 +12,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
@@ -103,13 +104,15 @@ static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
 static bool is_due(const struct job *job, const struct ledger_claim *claim)
 {
     const struct ledger_occurrence *subject = &claim->occurrence;
-    int64_t due_ms;
     if (!hash_is_zero(&subject->cause) || subject->schedule_version != job->spec.schedule_version ||
         subject->trigger >= job->trigger_count || !job->triggers[subject->trigger].compiled)
         return claim->count == 1 || subject->schedule_version != job->spec.schedule_version;
     const struct trigger_state *state = &job->triggers[subject->trigger];
+    int64_t shift_ms = local_due_claim_shift_ms(job, claim);
+    if (shift_ms) // the signer has other rules for the time zone
+        return claim->count == 1 && trigger_is_due(due_trigger(state->compiled), subject->due_ms + shift_ms);
     return (claim->count == 1 || claim->step_ms == state->block_step_ms) &&
-           due_next(state->compiled, subject->due_ms - 1, &due_ms) && due_ms == subject->due_ms;
+           due_is(state->compiled, subject->due_ms);
 }
 
 // Returns false if the claim was written longer before its due time than an honest owner would write it.
@@ -281,8 +284,14 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
     claim.count = claimed_count(ingest, job, &claim, &row->signer);
     attempts_claim(&job->attempts, &claim);
     correct_times(ingest, job, claim.at_ms);
-    if (!ingest->self->is_ready || ledger_epoch_compare(&claim.epoch, &job->ownership.promised) == 0)
-        raise_cursor(ingest, job, &claim.occurrence, row_last_due_ms(row), covers_all);
+    if (ingest->self->is_ready && ledger_epoch_compare(&claim.epoch, &job->ownership.promised) != 0)
+        return;
+    // By our zone rules, the claim may stand for an earlier due time than the one that it names.
+    struct ledger_occurrence first = claim.occurrence;
+    first.due_ms += MIN_OF(local_due_claim_shift_ms(job, &claim), 0);
+    raise_cursor(ingest, job, &first, row_last_due_ms(row), covers_all);
+    if (claim.count && (is_own || node_id_equal(&row->signer, &job->ownership.promised.node)))
+        local_due_note_claim(job, &claim);
 }
 
 static void apply_result(struct ingest *ingest, struct job *job, const struct event_row *row)
@@ -349,9 +358,15 @@ static void apply_cursor(struct ingest *ingest, const struct event_row *row)
                                         .due_ms = cursor->decided_ms};
     memcpy(subject.job, cursor->job, sizeof subject.job);
     struct job *job = job_of(ingest, &subject, &row->signer);
-    if (job && is_self(ingest, &row->signer) && !ingest->self->is_ready)
+    bool is_own = is_self(ingest, &row->signer) && !ingest->self->is_ready;
+    if (!job || (!is_own && !is_from_owner(ingest, job, row)))
+        return;
+    struct trigger_state *state = trigger_of(job, &subject);
+    if (state && cursor->claimed_ms <= cursor->decided_ms)
+        local_due_note(state, cursor->claimed_ms, cursor->local_ms);
+    if (is_own)
         raise_cursor(ingest, job, &subject, cursor->decided_ms, true);
-    else if (job && is_from_owner(ingest, job, row))
+    else
         raise_cursor(ingest, job, &subject, cursor->decided_ms - CLOCK_HORIZON_MS,
                      covers_earlier(ingest, job, &row->signer, cursor->decided_ms - CLOCK_HORIZON_MS));
 }

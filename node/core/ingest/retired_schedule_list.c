@@ -10,6 +10,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -104,8 +105,10 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
-        if (is_present && i < job->trigger_count)
-            raise_decided(&item, i, open_decided_ms(job, &job->triggers[i]));
+        if (!is_present || i >= job->trigger_count)
+            continue;
+        raise_decided(&item, i, open_decided_ms(job, &job->triggers[i]));
+        raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
     }
     item.added_ms = ingest->self->now_ms;
     item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;

@@ -3,6 +3,7 @@
 #include "crdt/job_table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
@@ -50,6 +51,7 @@ struct candidate { // ranking criteria in order of precedence; lower is better
     bool is_stalled;
     bool is_suspect;
     uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
+    bool must_wait;          // the local time has yet to come by its zone rules (job/local_due_times.h)
     bool is_full;
     uint32_t task_count;
     bool is_second_choice; // not the job's preferred node
@@ -66,6 +68,7 @@ static bool is_better(const struct candidate *a, const struct candidate *b)
     ORDER(is_stalled);
     ORDER(is_suspect);
     ORDER(failed_attempt);
+    ORDER(must_wait);
     ORDER(is_full);
     ORDER(task_count);
     ORDER(is_second_choice);
@@ -113,6 +116,8 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .is_suspect =
             !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
                          node_id_is_among(id, choice->request->declined, choice->request->declined_count)),
+        .must_wait = hash_is_zero(&choice->request->key->cause) &&
+                     zone_agreement_is_later(choice->jobs, choice->job, node->zones),
         .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
         .is_second_choice = !is_preferred,
         .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
@@ -145,8 +150,9 @@ static bool qualifies(const struct choice *choice, const struct candidate *candi
 {
     if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->task_count)
         return false;
-    return !choice->request->is_offload || !(candidate->is_stalled || candidate->is_suspect ||
-                                             candidate->is_full || candidate->failed_attempt);
+    return !choice->request->is_offload ||
+           !(candidate->is_stalled || candidate->is_suspect || candidate->is_full ||
+             candidate->failed_attempt || candidate->must_wait);
 }
 
 static struct hash key_of(const struct job *job, const struct attempts_key *key)

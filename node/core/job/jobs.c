@@ -7,6 +7,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/blackout_state.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
@@ -302,10 +303,14 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
 {
     assert(pending->attempt > 0 && !pending->entry);
+    struct jobs_pending added = *pending;
+    int64_t shift_ms = local_due_shift_ms(job, &added.key);
+    if (shift_ms > 0)
+        added.start_ms = MAX_OF(added.start_ms, added.key.due_ms + shift_ms);
     size_t at = job->pending.count;
-    while (at > 0 && job->pending.items[at - 1].start_ms > pending->start_ms)
+    while (at > 0 && job->pending.items[at - 1].start_ms > added.start_ms)
         at--;
-    *SORTED_INSERT(job->pending.items, job->pending.count, job->pending.capacity, at) = *pending;
+    *SORTED_INSERT(job->pending.items, job->pending.count, job->pending.capacity, at) = added;
 }
 
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index)
@@ -350,6 +355,10 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
                                    .target = jobs_target(jobs, job),
                                    .decided_ms = decided_ms,
                                    .epoch = job->ownership.epoch};
+    if (trigger < job->trigger_count && job->triggers[trigger].cursor.claimed_ms <= decided_ms) {
+        cursor.claimed_ms = job->triggers[trigger].cursor.claimed_ms;
+        cursor.local_ms = job->triggers[trigger].cursor.local_ms;
+    }
     snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
     return cursor;
 }

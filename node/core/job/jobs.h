@@ -289,6 +289,7 @@ struct jobs_reach {
     struct permission_reach scope;       // the nodes on which the signer may run jobs
     const struct definition *definition; // NULL if the job runs anywhere (struct job_spec)
     const struct fleet *fleet;
+    uint64_t zone_rules; // the rules that count for the job's time zone if nodes disagree on it, otherwise 0
 };
 
 void jobs_deinit(struct jobs *jobs);
@@ -367,7 +368,8 @@ void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t 
 // Returns true if the outcome is a failure that needs attention. Runs stopped by an operator do not count.
 bool jobs_is_failure(const struct job_last *last);
 
-// Adds a claimed attempt to job->pending, keeping the list sorted
+// Adds a claimed attempt to job->pending, keeping the list sorted. Its start is delayed until its local time
+// has come by this node's zone rules (job/local_due_times.h).
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending);
 // Removes a pending attempt, from the run queue as well, and returns it.
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index);

@@ -6,6 +6,7 @@
 #include "gossip/rendezvous.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
@@ -29,6 +30,7 @@ bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const stru
 // it cannot even record which due times were missed. A node with a failed disk cannot store any records.
 enum owner_class {
     CLASS_OWNER,
+    CLASS_OTHER_RULES, // its rules for the job's time zone are not those that count (job/zone_agreement.h)
     CLASS_RETURNING,
     CLASS_BAD_CLOCK,
     CLASS_RECOVERING,
@@ -61,7 +63,9 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
         return node->stall == MEMBER_STALL_RECOVERING ? CLASS_RECOVERING : CLASS_STALLED;
     if (!node->trusts_clock)
         return CLASS_BAD_CLOCK;
-    return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
+    if (node->is_returning)
+        return CLASS_RETURNING;
+    return zone_agreement_deviates(job, node->zones, reach->zone_rules) ? CLASS_OTHER_RULES : CLASS_OWNER;
 }
 
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)

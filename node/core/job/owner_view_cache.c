@@ -62,6 +62,8 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
         hasher_add_u64(hasher, member->features.tags[i]);
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
+    for (size_t i = 0; jobs->self->zones.differing_count && i < COUNT_OF(member->zones.rules); i++)
+        hasher_add_u64(hasher, member->zones.rules[i]);
     for (size_t i = 0; i < member->capacity.count; i++) {
         hasher_add_text(hasher, member->capacity.items[i].name);
         hasher_add_u64(hasher, member->capacity.items[i].amount);
@@ -74,6 +76,9 @@ struct hash owner_view_hash(const struct jobs *jobs)
     struct hasher hasher;
     hasher_start(&hasher, "katydid-owner-view-1");
     hasher_add_u64(&hasher, jobs->self->directory.generation);
+    hasher_add_u64(&hasher, jobs->self->zones.change_count);
+    for (size_t i = 0; jobs->self->zones.differing_count && i < MEMBER_ZONE_RULES_COUNT_MAX; i++)
+        hasher_add_u64(&hasher, jobs->self->zones.announced.rules[i]);
     hasher_add_u64(&hasher, (uint64_t)clock_error_ms(jobs->self) << 3 |
                                 (uint64_t)(jobs->self->storage != EVENT_STORAGE_FAILED) << 2 |
                                 (uint64_t)clock_is_trusted(jobs->self) << 1 |

@@ -4,6 +4,7 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "proto/record/definition.h"
@@ -38,6 +39,7 @@ struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
     reach.is_beyond_scope = authority_log_find_revocation(&jobs->self->authority, &job->spec.signer) != NULL;
     reach.scope = permission_reach_of(&jobs->self->authority, &job->spec.signer, number);
     reach.definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
+    reach.zone_rules = zone_agreement_rules(jobs, job);
     return reach;
 }
 

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_JOB_SCHEDULE_CURSOR_H
 #define NODE_CORE_JOB_SCHEDULE_CURSOR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct cursor {
@@ -15,6 +16,10 @@ struct cursor {
     int64_t loaded_ms;  // the position read from disk at startup, or 0 if none
     // First due time of the earliest skip record read from disk at startup, or 0 if none
     int64_t first_skip_ms;
+    // The claim with the highest local time (job/local_due_times.h): its due time and that local time, or 0
+    int64_t claimed_ms, local_ms;
+    bool is_rewound;         // cursor_rewind() was called since that claim
+    bool is_claim_unwritten; // no cursor record has been written since that claim
 };
 
 // Moves the cursor forward to a time that this node computed. Asserts that the time is not before the cursor.
@@ -25,6 +30,11 @@ void cursor_merge(struct cursor *cursor, int64_t to_ms);
 // new schedule version, after a clock jump, or to replace a skip record with a longer one that has the same
 // start.
 void cursor_reset(struct cursor *cursor, int64_t to_ms);
+
+// Notes a claim's due time and local time, unless a higher local time is known. Accepts any values.
+void cursor_note_claim(struct cursor *cursor, int64_t due_ms, int64_t local_ms);
+// Moves the cursor back to where the latest claimed local time lies by this node's zone rules.
+void cursor_rewind(struct cursor *cursor, int64_t to_ms);
 
 void cursor_mark_written(struct cursor *cursor); // call after queueing a write of the current position
 void cursor_mark_loaded(struct cursor *cursor);  // call after the position was restored from disk

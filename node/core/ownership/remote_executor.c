@@ -2,7 +2,9 @@
 
 #include "crdt/job_table.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/local_runs.h"
@@ -131,6 +133,11 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
         due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
     launch_send_definition(takeovers->schedule, job);
     jobs_add_pending(job, &pending);
+    int64_t local_due_ms = key.due_ms + local_due_shift_ms(job, &key);
+    if (local_due_ms > MAX_OF(key.due_ms, takeovers->self->wall_ms)) {
+        const struct attempts_key whole = jobs_is_task(job, &key.target) ? attempts_parent_of(&key) : key;
+        event_log_add(takeovers->self, job, &whole, REASON_LOG_WAITS_FOR_LOCAL_TIME, local_due_ms);
+    }
     schedule_job(takeovers->schedule, job);
 }
 

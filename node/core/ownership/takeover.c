@@ -5,6 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
@@ -520,9 +521,12 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     for (size_t i = 0; i < reply->cursor_count; i++) {
         const struct message_cursor *cursor = &reply->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
-            cursor->decided_ms <= takeovers->self->wall_ms + CLOCK_HORIZON_MS)
+            cursor->decided_ms <= takeovers->self->wall_ms + CLOCK_HORIZON_MS) {
             cursor_merge(&job->triggers[cursor->trigger].cursor,
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
+            if (cursor->claimed_ms <= cursor->decided_ms)
+                local_due_note(&job->triggers[cursor->trigger], cursor->claimed_ms, cursor->local_ms);
+        }
     }
     for (size_t i = 0; i < reply->running_count; i++)
         attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);

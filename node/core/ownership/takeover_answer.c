@@ -124,8 +124,10 @@ static void add_cursors(const struct takeovers *takeovers, struct reply *reply,
     for (size_t i = 0; i < job->trigger_count && entry->cursor_count < LIMIT_TRIGGER_COUNT_MAX; i++) {
         const struct message_cursor cursor = {.schedule_version = job->spec.schedule_version,
                                               .trigger = job->triggers[i].trigger,
-                                              .decided_ms = decided_ms(takeovers, job, &job->triggers[i])};
-        if (cursor.decided_ms > after_ms)
+                                              .decided_ms = decided_ms(takeovers, job, &job->triggers[i]),
+                                              .claimed_ms = job->triggers[i].cursor.claimed_ms,
+                                              .local_ms = job->triggers[i].cursor.local_ms};
+        if (cursor.decided_ms > after_ms || cursor.local_ms)
             entry->cursors[entry->cursor_count++] = cursor;
     }
     reply->cursor_count += entry->cursor_count;

@@ -68,6 +68,7 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
                                     .members_suspect = status.members_suspect,
                                     .members_dead = status.members_dead,
                                     .jobs_owned = owned_count,
+                                    .zones_differing = (uint32_t)self->zones.differing_count,
                                     .running = (uint32_t)(queue->running_count + queue->frozen_count),
                                     .waiting = (uint32_t)(queue->waiting_count + queue->gated.count),
                                     .storage = (enum member_storage)self->storage,

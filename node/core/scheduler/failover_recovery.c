@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/start_time_jitter.h"
@@ -270,12 +271,13 @@ static int64_t first_claim_ms(const struct attempts_row *due)
 
 // Returns true if the scheduler has not reached this due time yet, that is, the due time lies after its
 // trigger's cursor. A claim for such a due time arrived after this node had promised the job to a new owner,
-// so it reserves nothing. The due time will be claimed as usual.
+// so it reserves nothing. The due time will be claimed as usual, unless it is due only by another node's
+// zone rules.
 static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].trigger == key->trigger && job->spec.schedule_version == key->schedule_version)
-            return key->due_ms > job->triggers[i].cursor.decided_ms;
+            return key->due_ms > job->triggers[i].cursor.decided_ms && !local_due_shift_ms(job, key);
     return false;
 }
 

@@ -1,6 +1,8 @@
 #include "node/core/scheduler/launch_request.h"
 
+#include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/exit_policy.h"
@@ -22,6 +24,18 @@ void launch_send_definition(struct schedule *schedule, struct job *job)
     job->is_sent_to_runner = true;
 }
 
+// Tells the runner where the run's local time lies by this node's zone rules. A run that is late only by
+// those rules counts as having waited, so that the runner accepts it.
+static void apply_zone_rules(const struct job *job, const struct run *run, struct frame_start *start)
+{
+    const struct due *due =
+        run->key.trigger < job->trigger_count ? job->triggers[run->key.trigger].compiled : NULL;
+    start->zone_shift_ms = (int32_t)local_due_shift_ms(job, &run->key);
+    if (due && (start->zone_shift_ms < 0 || due_lag_ms(due)) &&
+        (start->cause == FRAME_SCHEDULED || start->cause == FRAME_CATCH_UP))
+        start->cause = FRAME_QUEUED;
+}
+
 void launch_resend(struct schedule *schedule, struct run *run)
 {
     struct frame frame = {.kind = FRAME_START, .run = run->id, .start = run->start};
@@ -29,6 +43,8 @@ void launch_resend(struct schedule *schedule, struct run *run)
     const struct job *job = jobs_find(schedule->jobs, run->job);
     if (job && !job->spec.needs_clock)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
+    if (job && job->spec.zone_tag)
+        apply_zone_rules(job, run, &frame.start);
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     run->is_refused = false;

@@ -4,6 +4,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -30,7 +31,11 @@ int64_t misfire_window_ms(const struct definition *definition, const struct trig
     const struct definition_trigger *trigger = &definition->triggers[state->trigger];
     if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
         return (int64_t)trigger->expires_ms; // a one-time trigger's own expiry overrides the job's setting
-    return misfire_catch_up_ms(definition, MIN_OF(due_period_ms(state->compiled, at_ms), HOUR_MS));
+    int64_t window_ms =
+        misfire_catch_up_ms(definition, MIN_OF(due_period_ms(state->compiled, at_ms), HOUR_MS));
+    // A due time that has passed only because the zone's rules changed was not missed.
+    int64_t lag_ms = due_lag_ms(state->compiled);
+    return lag_ms ? lag_ms + MAX_OF(window_ms, (int64_t)SCHEDULE_LATE_MS) : window_ms;
 }
 
 int64_t misfire_late_ms(const struct definition *definition, const struct trigger_state *state, int64_t at_ms)
@@ -49,6 +54,7 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
     if (!definition || !is_of_calendar || !job->triggers[key->trigger].compiled)
         return INT64_MAX;
     return start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
+           MAX_OF(local_due_shift_ms(job, key), 0) +
            misfire_late_ms(definition, &job->triggers[key->trigger], key->due_ms);
 }
 
@@ -73,6 +79,8 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
     const struct ledger_skip skip = {.status = LEDGER_MISSED,
                                      .reason = has_deadline ? REASON_CONST(NO_NODE_BEFORE_DEADLINE)
                                                             : REASON_CONST(NO_NODE)};
+    const struct ledger_skip passed_over = {.status = LEDGER_SKIPPED,
+                                            .reason = REASON_CONST(ZONE_RULES_CHANGED)};
     uint64_t missed = 0;
     int64_t first_ms, start_ms;
     while (due_next(state->compiled, state->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {
@@ -83,7 +91,12 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
         int64_t before_ms = until_ms;
         if (due_next_blackout(state->compiled, first_ms, &start_ms))
             before_ms = MIN_OF(before_ms, start_ms - 1);
-        missed += schedule_skip_until(schedule, job, state, before_ms, &skip);
+        // Local times that were still to come by the rules of the latest claim fell into the change of rules.
+        int64_t shift_ms = due_claimed_shift_ms(state->compiled);
+        if (shift_ms < 0 && first_ms - shift_ms + SCHEDULE_LATE_MS > schedule->self->wall_ms)
+            (void)schedule_skip_until(schedule, job, state, before_ms, &passed_over);
+        else
+            missed += schedule_skip_until(schedule, job, state, before_ms, &skip);
     }
     return missed;
 }

@@ -6,6 +6,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/coalesce_results.h"
@@ -131,6 +132,7 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     }
     if (!state->compiled)
         return;
+    local_due_rewind(state);
     open_hold_due_times(schedule->jobs, job, state, schedule->self->wall_ms);
     misfire_apply(schedule, job, state);
     // At most 1000 claims per call, to keep the event loop responsive; the next call continues

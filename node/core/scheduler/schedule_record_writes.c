@@ -2,6 +2,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
@@ -26,6 +27,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
         .count = 1,
         .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
+        .local_ms = local_due_time_ms(job, key),
     };
 }
 
@@ -63,6 +65,7 @@ void schedule_send_definition(struct schedule *schedule, struct job *job)
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
 {
     ledger_writer_claim(schedule->ledger, job, claim);
+    local_due_note_claim(job, claim);
     send_definition(schedule, job);
 }
 

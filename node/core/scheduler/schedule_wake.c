@@ -6,6 +6,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -137,8 +138,10 @@ void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
+        for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++) {
+            local_due_rewind(&job->triggers[i]);
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
+        }
         for (size_t i = 0; i < job->pending.count; i++)
             wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
     } else {

@@ -11,10 +11,23 @@
 
 struct self;
 
+// The result of comparing the nodes' rules for one zone. Written by job/zone_agreement.c.
+struct zones_agreement {
+    uint64_t own_rules;      // this node's rules (member_zone_rules), or 0 if it has none
+    uint64_t counting_rules; // the rules that count if nodes disagree and a job uses the zone, otherwise 0
+    struct node_id counting; // a node that has those rules
+    struct node_id other;    // a node whose rules differ from ours, or zero if there is none
+    bool is_lacking;         // a job uses the zone, and some nodes have it while others do not
+    int64_t lag_ms;          // other rules put local times this much later than ours, or 0
+    uint64_t lag_until_ms;   // monotonic time at which lag_ms is forgotten
+};
+
 struct zones_item {
     char name[NAME_SIZE * 2];
     struct zone *zone; // owned; NULL if the zone is missing or not loaded yet
     char problem[160]; // why the zone is missing, or "" if it is loaded or still loading
+    uint32_t tag;      // member_zone_tag of the name if a job has needed the zone, otherwise 0
+    struct zones_agreement agreement;
 };
 
 struct zones {
@@ -22,6 +35,11 @@ struct zones {
     size_t count, capacity;
     char version[MEMBER_ZONE_DATA_SIZE]; // version of this machine's tzdata, or "" if unknown
     struct member_zones announced;       // zone availability as announced to peers
+    uint64_t change_count;     // number of times that the rules that count have changed for any zone
+    uint64_t compare_ms;       // monotonic time of the next comparison, unless the members change first
+    uint64_t compared_members; // the members' change count at the last comparison
+    size_t differing_count;    // zones in use on which the nodes disagree, or which some lack
+    uint64_t differing_ms;     // monotonic time since which differing_count has been nonzero
 };
 
 void zones_deinit(struct zones *zones);

@@ -299,6 +299,7 @@ static void describe_metrics(struct object out, const void *item)
     object_count(out, "members_alive", metrics->members_alive);
     object_count(out, "members_suspect", metrics->members_suspect);
     object_count(out, "members_dead", metrics->members_dead);
+    object_count(out, "zones_differing", metrics->zones_differing);
     object_count(out, "jobs_owned", metrics->jobs_owned);
     object_count(out, "running", metrics->running);
     object_count(out, "waiting", metrics->waiting);

@@ -80,7 +80,8 @@ static int verify_offset(struct check *check)
 
 static int verify_due_time(struct check *check, const struct due *due)
 {
-    int64_t due_ms = check->start->due_ms, late_ms = check_wall_ms(check) - due_ms;
+    int64_t due_ms = check->start->due_ms + check->start->zone_shift_ms,
+            late_ms = check_wall_ms(check) - due_ms;
     if (due_ms <= stamp_wall_ms(check->definition.since))
         return check_deny(check, REASON_DUE_BEFORE_SCHEDULE);
     if (late_ms < 0)
@@ -159,9 +160,20 @@ static int verify_manual_run(struct check *check)
     return verify_request(check, 0);
 }
 
+// Returns true if another node's zone rules can give the run another due time than ours.
+static bool depends_on_zone(const struct check *check)
+{
+    const struct definition *definition = &check->definition;
+    return check->start->trigger < definition->trigger_count && !check_is_backfill(check) &&
+           definition->triggers[check->start->trigger].kind == DEFINITION_CRON &&
+           strcmp(definition->zone, "UTC") != 0;
+}
+
 int check_due(struct check *check)
 {
     const struct frame_start *start = check->start;
+    if (start->zone_shift_ms && !depends_on_zone(check))
+        return check_deny(check, REASON_NOT_A_DUE_TIME);
     // A schedule stamped in the future was signed with a wrong clock, so treat it as already in effect.
     if (stamp_wall_ms(check->definition.since) > check_wall_ms(check))
         check->definition.since = stamp_of_wall_ms(start->due_ms - 1);

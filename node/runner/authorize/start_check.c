@@ -29,7 +29,10 @@ static void identify_occurrence(struct check *check)
     check->job_hash = hasher_finish(&hasher);
     struct occurrence_id id = occurrence_id_of(&check->occurrence);
     check->run = run_id_of(&id, &check->context->verified->self, start->generation, start->attempt);
-    check->key = replay_guard_key_of(&check->occurrence);
+    // The replay guard goes by our own due time, so that one local time cannot start under several names.
+    struct ledger_occurrence own = check->occurrence;
+    own.due_ms += start->zone_shift_ms;
+    check->key = replay_guard_key_of(&own);
 }
 
 static void init_check(struct check *check, const struct check_context *context,

@@ -381,9 +381,11 @@ class Machine(Case):
         with open(self.fleet.path("tzdata.zi"), "w", encoding="utf-8") as file:
             file.write("# version 2001a\n")
         self.behind_mounts(two, f"mount --bind {self.fleet.path('other')} {fleet.BINARY}; "
-                           f"mount --bind {self.fleet.path('tzdata.zi')} /usr/share/zoneinfo/tzdata.zi")
+                           f"mount --bind {self.fleet.path('tzdata.zi')} /usr/share/zoneinfo/tzdata.zi; "
+                           "mount --bind /usr/share/zoneinfo/Asia/Karachi /usr/share/zoneinfo/Asia/Baku")
         two.start()
         two.prefix = []
+        one.add("nightly", "--daily", "03:00", "--zone", "Asia/Baku", "--", "true")
         _, zones = self.wait_for(one, r"^versions differ: .* here, 9\S* on two", r"^time zone data differs .* 2001a there")
         self.assertEqual(zones["on"], "two")
         self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])

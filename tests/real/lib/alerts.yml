@@ -62,6 +62,7 @@ tests:
       - {series: 'katydid_clock_offset_seconds{job="katydid",node="bad"}', values: -3x14}
       - {series: 'katydid_clock_offset_seconds{job="katydid",node="fair"}', values: 1x14}
       - {series: 'katydid_clock_trusted{job="katydid",node="unsure"}', values: 0x14}
+      - {series: 'katydid_time_zones_differing{job="katydid",node="bad"}', values: 1x14}
       - {series: 'katydid_storage_ok{job="katydid",node="bad"}', values: 0x14}
       - {series: 'katydid_storage_ok{job="katydid",node="fair"}', values: 1x14}
       - {series: 'katydid_disk_free_bytes{job="katydid",node="bad"}', values: 40x14}
@@ -83,6 +84,7 @@ tests:
           - {labels: '{alertname="KatydidNodeRestarting",node="bad"}', value: 1}
           - {labels: '{alertname="KatydidClockWrong",node="bad"}', value: 1}
           - {labels: '{alertname="KatydidClockWrong",node="unsure"}', value: 1}
+          - {labels: '{alertname="KatydidTimeZonesDiffer"}', value: 1}
           - {labels: '{alertname="KatydidStorageFailing",node="bad"}', value: 1}
           - {labels: '{alertname="KatydidDiskLow",node="bad"}', value: 1}
           - {labels: '{alertname="KatydidRunsWaiting",node="bad"}', value: 1}

@@ -323,7 +323,7 @@ static struct denial check_due(const struct sim_runner *runner, const struct fra
         return (struct denial){0, NULL};
     if (is_backfill || !sim_jobs_is_due(runner->node->sim, &start->definition, start->due_ms))
         return (struct denial){4, "not a due time"};
-    if (start->due_ms > wall_ms)
+    if (start->due_ms + start->zone_shift_ms > wall_ms)
         return (struct denial){4, "the time is in the future"};
     if (definition->triggers[start->trigger].from_end)
         return check_interval(runner, start, &definition->triggers[start->trigger]);
@@ -452,8 +452,9 @@ static void send_zone(struct sim_runner *runner, const char *name)
     struct frame zone = {.kind = FRAME_ZONE};
     snprintf(path, sizeof path, "/usr/share/zoneinfo/%s", runner->zone_file ? runner->zone_file : name);
     snprintf(zone.zone, sizeof zone.zone, "%s", name);
-    FILE *file = runner->zone_file && !runner->zone_file[0] ? NULL : fopen(path, "rb");
-    if (strcmp(name, FRAME_ZONE_VERSION) == 0)
+    const bool is_version = strcmp(name, FRAME_ZONE_VERSION) == 0;
+    FILE *file = is_version || (runner->zone_file && !runner->zone_file[0]) ? NULL : fopen(path, "rb");
+    if (is_version)
         zone.data = bytes_of_text(runner->zone_version ? runner->zone_version : "# version 2026a\n# more\n");
     if (file) {
         zone.data = bytes_of(data, fread(data, 1, sizeof data, file));

@@ -54,7 +54,9 @@ static bool is_of_job(const struct control_problem *problem)
 static bool has_older_zone_data(const char *problem)
 {
     return reason_code(problem) == REASON_FINDING_ZONE_DATA_DIFFERS &&
-           strcmp(reason_string(problem, "there").text, reason_string(problem, "here").text) < 0;
+           strcmp(reason_string(problem, "here").text, "unknown") != 0 &&
+           (strcmp(reason_string(problem, "there").text, "unknown") == 0 ||
+            strcmp(reason_string(problem, "there").text, reason_string(problem, "here").text) < 0);
 }
 
 static void report_problem(struct doctor_context *doctor, const struct control_problem *problem)

@@ -225,12 +225,15 @@ static void local_problems_are_listed_first(void **state)
 static void tzdata_mismatch_is_reported_with_both_versions(void **state)
 {
     (void)state;
-    (void)support_core_add_peer(core, OTHER, NULL);
     struct member_alive older = healthy;
     strcpy(core->self.zones.version, "2026b");
     strcpy(older.zone_data, "2025a");
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)support_core_alive(core, OTHER, older);
-    assert_one_problem("node node-101: 2026b here", "2025a there");
+    const char *problem;
+    (void)zones_find(&core->self, "America/Havana", &problem);
+    core->self.zones.items[0].agreement = (struct zones_agreement){.other = other, .counting = core->self.id};
+    assert_one_problem("America/Havana from that of node node-101: 2026b here", "2025a there");
 }
 
 int main(void)

@@ -42,7 +42,7 @@ static void oversized_count_allocates_no_memory(void **state)
 
 static struct buffer full_taken(void)
 {
-    static const struct message_cursor cursors[2] = {{1, 0, 1000}, {2, 3, INT64_MAX}};
+    static const struct message_cursor cursors[2] = {{1, 0, 1000, 0, 0}, {2, 3, INT64_MAX, 2000, 5000}};
     static const struct run_id running[1] = {{{7, 8}}};
     struct message_promise_job taken = {.job = "main/a",
                                         .incarnation = 3,

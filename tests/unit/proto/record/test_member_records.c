@@ -184,6 +184,9 @@ static void largest_alive_record_fits_in_a_rumor(void **state)
     memset(alive.version, 'v', LIMIT_NAME_SIZE_MAX);
     memset(alive.zone_data, 'z', sizeof alive.zone_data - 1);
     memset(alive.zones.unknown, 1, sizeof alive.zones.unknown);
+    memset(alive.zones.rules, 1, sizeof alive.zones.rules);
+    member_alive_fit(&alive);
+    assert_int_not_equal(alive.zones.rules[0], 0);
     member_alive_encode(&alive, &body);
     assert_true(round_member_alive(buffer_view(&body)));
     envelope_sign(&signer, ENVELOPE_ALIVE, buffer_view(&body), &record);

@@ -300,6 +300,33 @@ static void fill_in_runs_are_limited_to_one_per_period(void **state)
     support_attack_denied(runner, &start, 4, "reported to be wrong");
 }
 
+static void shifted_due_time_is_checked_by_the_runners_own_rules(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct definition_trigger every_minute = {.kind = DEFINITION_CRON, .expression = "* * * * *"};
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    definition.triggers = &every_minute;
+    definition.zone = "TZ=JST-9";
+    struct frame_start start = support_attack_define(runner, &definition);
+    const int64_t due_ms = clock_wall_ms() / 60000 * 60000;
+    start.cause = FRAME_QUEUED;
+    start.due_ms = due_ms;
+    start.zone_shift_ms = 3600 * 1000;
+    support_attack_denied(runner, &start, 4, "by this node's clock");
+    start.due_ms = due_ms - 7000;
+    start.zone_shift_ms = 7000;
+    support_attack_started(runner, &start);
+    start.due_ms = due_ms + 9000; // the same local time under another name
+    start.zone_shift_ms = -9000;
+    support_attack_denied(runner, &start, 5, "attempt");
+    definition = support_runner_definition(runner, "utc", "true");
+    definition.triggers = &every_minute;
+    start = support_attack_define(runner, &definition);
+    start.due_ms = due_ms - 7000;
+    start.zone_shift_ms = 7000;
+    support_attack_denied(runner, &start, 4, "due at that time");
+}
+
 static void unknown_zone_and_unpinned_local_zone_are_denied(void **state)
 {
     struct support_runner *runner = *state;
@@ -588,6 +615,7 @@ int main(int argc, char **argv)
         TEST(claimed_clock_offset_cannot_speed_up_a_job),
         TEST(jitter_and_spread_make_the_window_wider),
         TEST(fill_in_runs_are_limited_to_one_per_period),
+        TEST(shifted_due_time_is_checked_by_the_runners_own_rules),
         TEST(unknown_zone_and_unpinned_local_zone_are_denied),
         TEST(a_backfill_starts_the_due_times_of_its_range_once),
         TEST(run_request_is_bound_to_job_nodes_and_window),

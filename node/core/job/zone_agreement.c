@@ -1,0 +1,256 @@
+#include "node/core/job/zone_agreement.h"
+
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/calendar/due_times.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    CHANGE_COUNT = 4,            // number of coming offset changes that are compared
+    COMPARE_MS = 30 * 1000,      // interval between comparisons while the members stay the same
+    DIFFERING_COMPARE_MS = 2000, // the same while nodes disagree, because a new job may start to use the zone
+    // The summaries change when an offset change passes, at slightly different moments on each node. They are
+    // not compared this close to one.
+    SETTLE_S = 300,
+    LAG_MARGIN_MS = 10 * 60 * 1000,
+};
+
+// --- this node's rules ---
+
+// "local" means something else on each node, and a POSIX rule means the same everywhere.
+static bool is_compared(const struct zones_item *item)
+{
+    return item->tag && strcmp(item->name, "local") != 0 && !definition_zone_rule(item->name);
+}
+
+static uint64_t summarize(const struct zones_item *item, int64_t now_s)
+{
+    struct hasher hasher;
+    struct zone_period period = zone_period_at(item->zone, now_s);
+    const int32_t offset_s = period.utc_offset_s;
+    hasher_start(&hasher, "katydid-zone-rules-1");
+    for (int count = 0; count < CHANGE_COUNT && period.end_s != ZONE_FOREVER;) {
+        period = zone_period_forward(item->zone, &period, period.end_s);
+        if (period.utc_offset_s == period.before_s) // only the abbreviation changes
+            continue;
+        hasher_add_u64(&hasher, (uint64_t)period.start_s);
+        hasher_add_u64(&hasher, (uint64_t)period.utc_offset_s);
+        count++;
+    }
+    const struct hash hash = hasher_finish(&hasher);
+    return member_zone_rules(item->tag, (uint32_t)bytes_load(hash.b, 4), offset_s);
+}
+
+static bool is_near_change(const struct zones_item *item, int64_t now_s)
+{
+    return item->zone && zone_period_at(item->zone, now_s - SETTLE_S).end_s < now_s + SETTLE_S;
+}
+
+// Remembers other rules that are or were just in use, until all their due times so far have passed.
+static void note_lag(const struct self *self, struct zones_item *item, int32_t other_offset_s)
+{
+    if (!item->zone)
+        return;
+    int64_t lag_ms =
+        (zone_offset_at(item->zone, self->wall_ms / 1000).utc_offset_s - other_offset_s) * 1000LL;
+    if (lag_ms <= 0 || lag_ms < item->agreement.lag_ms || lag_ms > LIMIT_ZONE_SHIFT_MS_MAX)
+        return;
+    item->agreement.lag_ms = lag_ms;
+    item->agreement.lag_until_ms = self->now_ms + (uint64_t)lag_ms + LAG_MARGIN_MS;
+}
+
+static int compare_rules(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
+// Announces this node's rules. If there are too many zones, all nodes choose those with the lowest tags.
+static void announce(struct jobs *jobs)
+{
+    struct zones *zones = &jobs->self->zones;
+    AUTO_FREE uint64_t *rules = base_alloc(zones->count + MEMBER_ZONE_RULES_COUNT_MAX, sizeof *rules);
+    size_t count = 0;
+    for (size_t i = 0; i < zones->count; i++)
+        if (is_compared(&zones->items[i]) && zones->items[i].agreement.own_rules)
+            rules[count++] = zones->items[i].agreement.own_rules;
+    qsort(rules, count, sizeof *rules, compare_rules);
+    if (memcmp(zones->announced.rules, rules, sizeof zones->announced.rules) == 0)
+        return;
+    memcpy(zones->announced.rules, rules, sizeof zones->announced.rules);
+    fleet_renew_later(jobs->fleet);
+    fleet_dirty(jobs->fleet);
+}
+
+// --- comparing ---
+
+struct vote { // one set of rules and the nodes that have it
+    uint64_t rules;
+    size_t count;
+    struct node_id node; // the one with the newest release
+    const char *release;
+};
+
+struct poll {
+    struct vote *votes; // owned
+    size_t count, capacity;
+    bool is_lacking; // some node lacks the zone
+};
+
+static void add_vote(struct poll *poll, uint32_t tag, const struct node_id *node,
+                     const struct member_zones *zones, const char *release)
+{
+    const uint64_t rules = member_find_zone_rules(zones, tag);
+    poll->is_lacking |= !member_knows_zone(zones, tag);
+    if (!rules)
+        return;
+    struct vote *vote = FIND_BY(poll->votes, poll->count, rules, &rules);
+    if (!vote)
+        *(vote = APPEND(poll->votes, poll->count, poll->capacity)) = (struct vote){rules, 0, *node, release};
+    if (strcmp(release, vote->release) > 0)
+        *vote = (struct vote){rules, vote->count, *node, release};
+    vote->count++;
+}
+
+static bool wins_over(const struct vote *a, const struct vote *b)
+{
+    if (a->count != b->count)
+        return a->count > b->count;
+    int order = strcmp(a->release, b->release);
+    return order ? order > 0 : a->rules > b->rules;
+}
+
+static bool is_in_use(const struct jobs *jobs, uint32_t tag)
+{
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i]->row && jobs->items[i]->spec.zone_tag == tag)
+            return true;
+    return false;
+}
+
+// Compares the nodes' rules for one zone. Returns true if they differ, even if no job uses the zone.
+static bool compare(struct jobs *jobs, struct zones_item *item)
+{
+    const struct self *self = jobs->self;
+    const struct members *members = gossip_members(jobs->fleet->gossip);
+    struct zones_agreement *agreement = &item->agreement;
+    struct poll poll = {0};
+    add_vote(&poll, item->tag, &self->id, &self->zones.announced, self->zones.version);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct members_node *node = members->nodes[i];
+        // A node with a wrong clock summarizes another period.
+        if (!members_is_self(members, node) && node->clock_trusted &&
+            fleet_is_counted(jobs->fleet, &node->id))
+            add_vote(&poll, item->tag, &node->id, &node->zones, node->zone_data);
+    }
+    bool differs = poll.count + poll.is_lacking > 1, matters = differs && is_in_use(jobs, item->tag);
+    struct vote best = {.release = ""};
+    agreement->other = (struct node_id){{0}};
+    for (size_t i = 0; matters && poll.count > 1 && i < poll.count; i++) {
+        const struct vote *vote = &poll.votes[i];
+        if (wins_over(vote, &best))
+            best = *vote;
+        if (agreement->own_rules && vote->rules != agreement->own_rules)
+            agreement->other = vote->node;
+        note_lag(self, item, member_zone_offset_s(vote->rules));
+    }
+    if (best.rules != agreement->counting_rules) {
+        jobs->self->zones.change_count++;
+        fleet_dirty(jobs->fleet);
+    }
+    agreement->counting_rules = best.rules;
+    agreement->counting = best.node;
+    agreement->is_lacking = matters && poll.is_lacking;
+    free(poll.votes);
+    return differs;
+}
+
+static struct zones_item *find_item(const struct jobs *jobs, const struct job *job)
+{
+    const struct zones *zones = &jobs->self->zones;
+    return job->spec.zone_tag ? FIND_BY(zones->items, zones->count, tag, &job->spec.zone_tag) : NULL;
+}
+
+void zone_agreement_apply(struct jobs *jobs, struct job *job)
+{
+    const struct zones_item *item = find_item(jobs, job);
+    for (size_t i = 0; item && i < job->trigger_count; i++) {
+        local_due_note(&job->triggers[i], 0, 0);
+        if (job->triggers[i].compiled)
+            due_set_zone_lag(job->triggers[i].compiled, item->agreement.lag_ms);
+    }
+}
+
+// Announces this node's rules and compares them. `has_new_lag` says that a zone's lag_ms has just changed.
+static void update(struct jobs *jobs, bool has_new_lag)
+{
+    struct self *self = jobs->self;
+    struct zones *zones = &self->zones;
+    const int64_t now_s = self->wall_ms / 1000;
+    bool differs = false;
+    size_t differing_count = 0;
+    for (struct zones_item *item = zones->items; item < zones->items + zones->count; item++)
+        item->agreement.own_rules = item->zone && item->tag ? summarize(item, now_s) : 0;
+    announce(jobs);
+    for (struct zones_item *item = zones->items; item < zones->items + zones->count; item++) {
+        const int64_t old_lag_ms = item->agreement.lag_ms;
+        if (self->now_ms >= item->agreement.lag_until_ms)
+            item->agreement.lag_ms = 0;
+        if (self->is_ready && is_compared(item) && !is_near_change(item, now_s))
+            differs |= compare(jobs, item);
+        differing_count += item->agreement.counting_rules || item->agreement.is_lacking;
+        has_new_lag |= item->agreement.lag_ms != old_lag_ms;
+    }
+    for (size_t i = 0; has_new_lag && i < jobs->count; i++)
+        zone_agreement_apply(jobs, jobs->items[i]);
+    if (!zones->differing_count)
+        zones->differing_ms = self->now_ms;
+    zones->differing_count = differing_count;
+    zones->compare_ms = self->is_ready ? self->now_ms + (differs ? DIFFERING_COMPARE_MS : COMPARE_MS) : 0;
+}
+
+void zone_agreement_loaded(struct jobs *jobs, struct zones_item *item, const struct zone *old)
+{
+    if (old)
+        note_lag(jobs->self, item, zone_offset_at(old, jobs->self->wall_ms / 1000).utc_offset_s);
+    update(jobs, old != NULL);
+}
+
+void zone_agreement_tick(struct jobs *jobs)
+{
+    struct zones *zones = &jobs->self->zones;
+    const uint64_t members = gossip_members(jobs->fleet->gossip)->change_count;
+    if (!zones->count || (jobs->self->now_ms < zones->compare_ms && members == zones->compared_members))
+        return;
+    zones->compared_members = members;
+    update(jobs, false);
+}
+
+// --- queries ---
+
+uint64_t zone_agreement_rules(const struct jobs *jobs, const struct job *job)
+{
+    const struct zones_item *item = jobs->self->zones.differing_count ? find_item(jobs, job) : NULL;
+    return item ? item->agreement.counting_rules : 0;
+}
+
+bool zone_agreement_deviates(const struct job *job, const struct member_zones *zones, uint64_t rules)
+{
+    const uint64_t announced = rules ? member_find_zone_rules(zones, job->spec.zone_tag) : 0;
+    return announced && announced != rules;
+}
+
+bool zone_agreement_is_later(const struct jobs *jobs, const struct job *job, const struct member_zones *zones)
+{
+    if (!zone_agreement_rules(jobs, job))
+        return false;
+    const uint64_t own = member_find_zone_rules(&jobs->self->zones.announced, job->spec.zone_tag),
+                   theirs = member_find_zone_rules(zones, job->spec.zone_tag);
+    return own && theirs && member_zone_offset_s(theirs) < member_zone_offset_s(own);
+}
