@@ -113,6 +113,8 @@ struct effect_query {
     uint32_t keep_runs;
     uint8_t windows; // how many of the newest time windows EFFECT_QUERY_IDS covers (proto/peer/message.h)
     bool failed;     // return only finished due times that never succeeded
+    // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned
+    bool wants_end;
 };
 
 enum effect_level { EFFECT_ERROR = 3, EFFECT_WARNING = 4, EFFECT_INFO = 6 }; // syslog levels

@@ -439,6 +439,7 @@ static const struct codec_field REPLY_FIELDS[] = {
     CODEC_TEXTS(6, struct control_reply, unreachable, unreachable_count, CONTROL_NAME_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(70, struct control_reply, next_ms),
+    CODEC_REASON(75, struct control_reply, history_end),
 };
 static const struct codec_record REPLY = {
     CODEC_ROWS(REPLY_FIELDS, struct control_reply), .descriptor = &katydid__control__reply__descriptor,

@@ -448,6 +448,9 @@ struct control_reply {
     bool complete;
     const char *const *unreachable; // node names
     size_t unreachable_count;
+    // In the last reply of runs: a reason that says where the history ends if the answer reaches that far, or
+    // ""
+    const char *history_end;
     int64_t next_ms; // if results are paged by time, the time at which the next page starts
     union {          // selected by `kind`
         struct control_status status;

@@ -596,6 +596,7 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
     text(wire, reply->metrics.last_job, sizeof reply->metrics.last_job);
     blob(wire, &reply->metrics.metrics);
     arena_string(wire, arena, &reply->preflight_problem);
+    blob(wire, &reply->history_end);
 }
 
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret)

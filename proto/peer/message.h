@@ -386,6 +386,7 @@ struct message_reply {
     struct message_list queue;
     const char *preflight_problem;  // for a PREFLIGHT query: why the job could not start, or ""; in the arena
     struct message_metrics metrics; // for a METRICS query: the requested page
+    struct bytes history_end;       // where the node's history ends (node/ledger/history_end.h), or empty
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

@@ -97,6 +97,12 @@
     ROW(WHY_JOB_DELETED, OTHER, "the job was deleted before anything was recorded for this due time") \
     ROW(WHY_UPSTREAM, OTHER, \
         "upstream job {job:job} {state}[ at {ended:time}][, due {due:time}][ ({cause:reason})]") \
+    ROW(HISTORY_ENDS, OTHER, \
+        "the history of {job:job} ends at {until:time}: runs up to then were deleted {cause:reason}") \
+    ROW(PRUNED_BY_AGE, OTHER, "because of their age; raise `keep.for` to keep more") \
+    ROW(PRUNED_BY_COUNT, OTHER, "because of their number; raise `keep.runs` to keep more") \
+    ROW(PRUNED_BY_SIZE, OTHER, \
+        "because a node's database reached its size limit; lower `keep.runs` of frequent jobs to make room") \
     ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time")
 
 // Why a node does not trust its clock.

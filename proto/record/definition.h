@@ -66,7 +66,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_TIME_LIMIT_MS_NONE LIMIT_PERIOD_MS_MAX
 #define DEFINITION_GRACE_MS_DEFAULT   10000LL
 #define DEFINITION_KEEP_MS_DEFAULT    (30LL * 24 * 3600 * 1000)
-#define DEFINITION_KEEP_RUNS_DEFAULT  100
+#define DEFINITION_KEEP_RUNS_DEFAULT  10000 // a week of a job that runs every minute
 #define DEFINITION_PRIORITY_DEFAULT   50
 // Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
 // start a run that has waited a day.

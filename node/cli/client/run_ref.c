@@ -6,6 +6,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/output/print.h"
 #include "proto/base/text.h"
+#include "proto/reason/reason.h"
 
 // Returns true if `typed` is a valid hexadecimal run id prefix, and copies it to `ret_run` in lower case.
 static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
@@ -65,6 +66,9 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
         return status;
     if (count > 1)
         return print_failure("%zu runs have an id that begins with %s; give more digits", count, ref->run);
+    if (count == 0 && reason_code(client->end.history_end))
+        return print_status(COMMAND_NOT_FOUND, "there is no job and no stored run called %s; %s", ref->run,
+                            reason_text(client->end.history_end).text);
     if (count == 0)
         return print_status(
             COMMAND_NOT_FOUND,

@@ -403,7 +403,7 @@ const struct job_key job_keys[] = {
             .default_text = "30d")},
     {"keep", "runs", JOB(NUMBER, keep_runs, KEEP_RUNS_MAX),
      NO_OPTION("how many of the most recent due times to keep; 0 selects the default",
-            .default_text = "100")},
+            .default_text = "10000")},
     {0},
 };
 // clang-format on

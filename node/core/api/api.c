@@ -84,6 +84,10 @@ static bool matches_request(const struct answer *answer, const struct event_row 
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
 {
     struct answer *answer = answer_find(api->answers, query);
+    if (answer && row->kind == EVENT_ROW_LIST) {
+        history_end_merge(&answer->history_end, row->is.list, api->self->wall_ms);
+        return;
+    }
     if (answer && answer->kind == CONTROL_BACKUP) {
         api_backup_row(api, answer, row);
         return;

@@ -177,6 +177,10 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer_finish(api->answers, answer, 0);
     } else if (run) {
         read_output(api, answer, run);
+    } else if (answer->history_end.deleted_ms && (answer->run_prefix[0] || !answer->history.count)) {
+        answer_close(api->answers, answer, 4, "%s; %s",
+                     answer->run_prefix[0] ? "no stored run has an id with that prefix" : "no run is stored",
+                     reason_text(history_end_reason(&answer->history_end).packed).text);
     } else if (answer->run_prefix[0]) {
         answer_close(api->answers, answer, 4,
                      "no run id starts with that prefix; `katydid runs` lists the ids");

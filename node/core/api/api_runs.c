@@ -316,6 +316,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     answer->since_ms = request->since_ms;
     if (!answer->limit)
         answer->limit = ANSWER_RUNS_LIMIT_DEFAULT;
+    answer->since_ms = request->since_ms;
     if (request->until_ms && !request->run[0]) {
         api_window(api, answer, request);
         return;
@@ -393,6 +394,8 @@ bool api_reply_if_match(struct api *api, const struct answer *answer, const stru
 
 void api_runs_done(struct api *api, struct answer *answer)
 {
+    const int64_t deleted_ms = answer->history_end.deleted_ms;
+    answer->reaches_end = deleted_ms && deleted_ms >= answer->since_ms;
     if (answer->page) {
         api_window_done(api, answer);
         return;
@@ -404,9 +407,13 @@ void api_runs_done(struct api *api, struct answer *answer)
     if (!answer->run_prefix[0])
         api_add_open_rows(api, answer);
     history_sort(&answer->history);
-    size_t sent = 0;
-    for (size_t i = 0; i < answer->history.count && sent < answer->limit; i++)
-        sent += api_reply_if_match(api, answer, &answer->history.items[i]);
+    size_t sent = 0, at = 0;
+    for (; at < answer->history.count && sent < answer->limit; at++)
+        sent += api_reply_if_match(api, answer, &answer->history.items[at]);
+    if (answer->run_prefix[0]
+            ? sent > 0
+            : sent == answer->limit && history_time_ms(&answer->history.items[at - 1]) > deleted_ms)
+        answer->reaches_end = false;
     answer_finish(api->answers, answer, 0);
 }
 

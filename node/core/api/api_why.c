@@ -279,6 +279,14 @@ static struct reason explain_absence(const struct api *api, const struct job *jo
     return job->suspension ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
 
+// Returns true if the job may have had a run at the requested time, whose records have since been deleted.
+static bool is_pruned(const struct answer *answer, const struct job *job, const struct control_why *why)
+{
+    bool is_calendar_known =
+        job && job->row && !job->spec.has_event_trigger && why->due_ms > stamp_wall_ms(job->spec.since);
+    return why->due_ms <= answer->history_end.deleted_ms && (why->is_due || !is_calendar_known);
+}
+
 static void reply_why(struct api *api, struct answer *answer, const struct history_item *due)
 {
     struct job *job = jobs_find(api->jobs, answer->job);
@@ -302,6 +310,9 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->has_run = row.has_run;
         why->trigger = row.trigger;
         why->trigger_text = row.trigger_text;
+    } else if (is_pruned(answer, job, why)) {
+        absence = history_end_reason(&answer->history_end);
+        why->reason = absence.packed;
     } else {
         absence = explain_absence(api, job, why);
         why->reason = absence.packed;

@@ -120,6 +120,11 @@ void peer_query_send(struct ingest *ingest, const struct answer *answer, struct 
     peer->is_lost = false;
 }
 
+static bool looks_for_runs(enum effect_query_kind kind)
+{
+    return kind == EFFECT_QUERY_RUNS || kind == EFFECT_QUERY_RUN || kind == EFFECT_QUERY_DUE;
+}
+
 // Sends the query to all peers, or to those in `only` if it is not empty. Returns the number of replies to
 // expect.
 static size_t query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
@@ -180,6 +185,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     answer_start_timer(ingest->answers, answer);
     answer->unreachable_count = 0;
     answer->live_count = 0;
+    query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
@@ -373,7 +379,8 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .since_ms = message->since_ms,
                                  .until_ms = message->until_ms,
                                  .limit = message->limit,
-                                 .failed = message->failed};
+                                 .failed = message->failed,
+                                 .wants_end = looks_for_runs(kind)};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
@@ -467,6 +474,8 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
         return false;
     if (row->kind == EVENT_ROW_LOG_ENTRY)
         hold_log_entry(ingest, incoming, &row->is.log_entry);
+    else if (row->kind == EVENT_ROW_LIST)
+        send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
     else
         hold_record(ingest, incoming, row);
     return true;

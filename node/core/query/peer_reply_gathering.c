@@ -137,6 +137,8 @@ static void apply_rows(struct api *api, const struct message_reply *reply, const
     for (size_t i = 0; i < reply->envelopes.count; i++)
         if (!ledger_receive_read(api->self, reply->envelopes.items[i], accept_row, &source))
             api->self->rejected++;
+    if (reply->history_end.size)
+        accept_row(&source, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = reply->history_end});
     for (size_t i = 0; i < reply->log_entry_count; i++)
         accept_log_entry(&source, &reply->log_entries[i]);
     for (size_t i = 0; i < reply->live_count; i++)

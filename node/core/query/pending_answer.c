@@ -166,6 +166,8 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
     size_t count = MIN_OF(answer->unreachable_count, COUNT_OF(names));
     for (size_t i = 0; i < count; i++)
         names[i] = answer->unreachable[i];
+    const struct reason end =
+        answer->reaches_end ? history_end_reason(&answer->history_end) : (struct reason){0};
     struct control_reply reply = {
         .kind = CONTROL_REPLY_END,
         .last = true,
@@ -173,6 +175,7 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
         .text =
             answer->is_truncated ? "too many runs in one millisecond to list; query one job at a time" : "",
         .next_ms = answer->next_ms,
+        .history_end = end.packed,
         .complete = count == 0 && !answer->is_truncated,
         .unreachable = names,
         .unreachable_count = count};

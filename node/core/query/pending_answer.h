@@ -10,6 +10,7 @@
 #include "node/core/query/subscriptions.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/output_chain.h"
+#include "node/ledger/history_end.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -111,6 +112,9 @@ struct answer {
     size_t live_count;
     struct output_chain output;
     struct history history;
+    struct history_end history_end; // the latest that any node has reported
+    int64_t since_ms;               // for a RUNS request: the start of the requested period, or 0
+    bool reaches_end;               // the answer would have gone on past history_end
     // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
     // current page holds the runs after at_ms.
     struct history_page *page;

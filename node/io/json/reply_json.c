@@ -358,6 +358,7 @@ static void describe_end(struct object out, const void *item)
     object_bool(out, "complete", end->complete);
     object_texts(out, "unreachable", end->unreachable, end->unreachable_count);
     object_integer_if(out, "next_ms", end->next_ms, end->next_ms);
+    object_reason(out, "history_end", end->history_end);
 }
 
 static const struct {

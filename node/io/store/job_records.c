@@ -170,12 +170,13 @@ static int find_records(struct database *database, const struct effect_query *qu
     return outcome;
 }
 
-// Finds the oldest due time to include: the latest of `since_ms`, the due time of the `limit`th newest item,
-// and the `keep_runs`th newest due time.
+// Finds the oldest due time to include: the latest of `since_ms`, the end of pruned history, the due time of
+// the `limit`th newest item, and the `keep_runs`th newest due time.
 static int find_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
 {
     static const char sql[] =
-        "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT * FROM (SELECT last FROM item WHERE job = "
+        "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT last + 1 FROM pruned WHERE job = ?1 "
+        "UNION ALL SELECT * FROM (SELECT last FROM item WHERE job = "
         "?1 ORDER BY last DESC LIMIT 1 OFFSET ?3) UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
         "WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
     int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit;

@@ -11,6 +11,8 @@ enum {
     BATCH_COUNT = 128, // due times deleted per batch
     BATCH_ITEM_COUNT = 500,
     BATCH_SEGMENT_COUNT = 16, // output segments deleted per batch: about 256 KiB
+    // At the size limit, histories with more items than this (about 100 runs) are shortened before the others
+    LONG_ITEM_COUNT = 256,
 };
 
 // The SQL condition ENDED below is true if ledger item `i` is not a claim (the assignment of a run to a
@@ -53,13 +55,12 @@ static int gather(struct database *database, sqlite3_stmt *statement, struct ref
     return outcome;
 }
 
-// Runs the DELETE `sql` for each row of `statement`, and deletes records that become empty.
-static int drop_rows(struct database *database, sqlite3_stmt *statement, const char *sql,
-                     struct references *out)
+// Runs the DELETE `sql` for each of `rows`, and deletes records that become empty.
+static int drop_rows(struct database *database, const char *sql, const struct references *rows)
 {
-    int outcome = gather(database, statement, out);
-    for (size_t i = 0; i < out->count && !outcome; i++) {
-        const struct reference *row = &out->items[i];
+    int outcome = 0;
+    for (size_t i = 0; i < rows->count && !outcome; i++) {
+        const struct reference *row = &rows->items[i];
         digests_forget_all(&database->digests);
         outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(row->ledger), SQL_NUMBER(row->position)));
         if (!outcome)
@@ -72,22 +73,35 @@ static int drop_segments(struct database *database, const char *sql, const struc
                          size_t *ret_count)
 {
     struct references segments = {0};
-    int outcome = drop_rows(database, database_prepare(database, sql, values),
-                            "DELETE FROM segment WHERE ledger = ?1 AND position = ?2", &segments);
+    int outcome = gather(database, database_prepare(database, sql, values), &segments);
+    if (!outcome)
+        outcome = drop_rows(database, "DELETE FROM segment WHERE ledger = ?1 AND position = ?2", &segments);
     *ret_count = segments.count;
     free(segments.items);
     return outcome;
 }
 
-// Deletes the items that `sql` selects, and the output of runs that have no items left.
-static int drop_items(struct database *database, const char *sql, const struct sql_value *values)
+// Deletes the items that `sql` selects, and the output of runs that have no items left. Records that `limit`
+// ended the history there.
+static int drop_items(struct database *database, const char *sql, const struct sql_value *values,
+                      enum history_limit limit)
 {
+    static const char note[] =
+        "INSERT INTO pruned SELECT job, last, ?3 FROM item WHERE ledger = ?1 AND position = ?2 ON CONFLICT "
+        "(job) DO UPDATE SET last = excluded.last, cause = excluded.cause WHERE excluded.last > last";
     static const char output[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND NOT EXISTS (SELECT "
                                  "1 FROM item WHERE run = ?1)";
     struct references items = {0};
     size_t count;
-    int outcome = drop_rows(database, database_prepare(database, sql, values),
-                            "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &items);
+    int outcome = gather(database, database_prepare(database, sql, values), &items);
+    for (size_t i = 0; i < items.count && !outcome; i++) {
+        const struct reference *row = &items.items[i];
+        outcome =
+            database_run(database, note,
+                         SQL_VALUES(SQL_NUMBER(row->ledger), SQL_NUMBER(row->position), SQL_NUMBER(limit)));
+    }
+    if (!outcome)
+        outcome = drop_rows(database, "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &items);
     for (size_t i = 0; i < items.count && !outcome; i++)
         if (items.items[i].has_run)
             outcome = drop_segments(database, output, SQL_VALUES(SQL_ID(items.items[i].run)), &count);
@@ -108,6 +122,7 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
         outcome = database_number(database, nth, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(keep_runs - 1)),
                                   &oldest_kept_ms);
     task.cut_ms = task.from_ms = MAX_OF(before_ms, oldest_kept_ms);
+    task.limit = oldest_kept_ms > before_ms ? HISTORY_BY_COUNT : HISTORY_BY_AGE;
     if (!outcome)
         outcome = database_number(database, "SELECT MIN(last) FROM item WHERE job = ?1",
                                   SQL_VALUES(SQL_TEXT(job)), &task.from_ms);
@@ -166,7 +181,8 @@ static int step(struct database *database, struct prune_task *task)
         return 0;
     }
     outcome = drop_items(database, batch,
-                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)));
+                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)),
+                         task->limit);
     if (!outcome)
         task->from_ms = end_ms;
     return outcome;
@@ -184,26 +200,91 @@ int prune_step(struct database *database, struct prune_task *task)
     return outcome;
 }
 
-// Deletes the oldest output of the job with the most output, so that a verbose job does not displace quiet
-// ones. Deletes an eighth at a time, because finding that job scans all segments.
+struct share {               // how much of the database one job takes up
+    char job[NAME_JOB_SIZE]; // "" for output whose run has been deleted
+    int64_t count;
+};
+
+struct shares {
+    struct share *items; // owned
+    size_t count, capacity;
+};
+
+// Lists the jobs that are at least half as large as the largest. `sql` selects (job, count, size) in
+// descending order of size.
+static int find_largest(struct database *database, const char *sql, struct shares *out)
+{
+    int outcome;
+    int64_t largest = 0;
+    sqlite3_stmt *statement = database_prepare(database, sql, NULL);
+    while (database_next(database, statement, &outcome)) {
+        const char *job = (const char *)sqlite3_column_text(statement, 0);
+        largest = MAX_OF(largest, sqlite3_column_int64(statement, 2));
+        if (sqlite3_column_int64(statement, 2) * 2 < largest)
+            continue;
+        struct share *share = APPEND(out->items, out->count, out->capacity);
+        snprintf(share->job, sizeof share->job, "%s", job ? job : "");
+        share->count = sqlite3_column_int64(statement, 1);
+    }
+    return outcome;
+}
+
+// Deletes the oldest output of the jobs with the most output, so that a verbose job does not displace quiet
+// ones. Deletes an eighth at a time, because finding those jobs scans all segments.
 static int drop_oldest_output(struct database *database, size_t *ret_count)
 {
     static const char largest[] =
-        "SELECT " JOB_OF_SEGMENT " AS job_name, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
-        "GROUP BY job_name ORDER BY SUM(l.size) DESC LIMIT 1";
+        "SELECT " JOB_OF_SEGMENT
+        " AS job_name, COUNT(*), SUM(length(l.envelope)) AS bytes FROM segment s JOIN ledger l ON "
+        "l.row = s.ledger GROUP BY job_name ORDER BY bytes DESC";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
-    char job[NAME_JOB_SIZE];
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, largest, NULL);
-    if (!database_next(database, statement, &outcome))
-        return outcome;
-    bool is_known = sqlite3_column_type(statement, 0) != SQLITE_NULL;
-    snprintf(job, sizeof job, "%s", is_known ? (const char *)sqlite3_column_text(statement, 0) : "");
-    int64_t count = MAX_OF(sqlite3_column_int64(statement, 1) / 8, BATCH_SEGMENT_COUNT);
-    sqlite3_reset(statement);
-    return drop_segments(database, oldest, SQL_VALUES(is_known ? SQL_TEXT(job) : SQL_NULL, SQL_NUMBER(count)),
-                         ret_count);
+    struct shares shares = {0};
+    int outcome = find_largest(database, largest, &shares);
+    for (const struct share *share = shares.items; !outcome && share && share < shares.items + shares.count;
+         share++) {
+        size_t count = 0;
+        outcome = drop_segments(database, oldest,
+                                SQL_VALUES(share->job[0] ? SQL_TEXT(share->job) : SQL_NULL,
+                                           SQL_NUMBER(MAX_OF(share->count / 8, BATCH_SEGMENT_COUNT))),
+                                &count);
+        *ret_count += count;
+    }
+    free(shares.items);
+    return outcome;
+}
+
+// Deletes the oldest eighth of a job's `count` items, and adds the number deleted to `*dropped`.
+static int shorten(struct database *database, const struct share *share, size_t *dropped)
+{
+    static const char nth[] = "SELECT last FROM item WHERE job = ?1 ORDER BY last LIMIT 1 OFFSET ?2";
+    struct prune_task task = {0};
+    int64_t before_ms = 0, left = share->count;
+    int outcome = database_number(database, nth,
+                                  SQL_VALUES(SQL_TEXT(share->job), SQL_NUMBER(share->count / 8)), &before_ms);
+    if (!outcome)
+        outcome = prune_plan(database, share->job, before_ms, 0, &task);
+    task.limit = HISTORY_BY_SIZE;
+    while (!outcome && !prune_is_done(&task))
+        outcome = step(database, &task);
+    if (!outcome)
+        outcome = database_number(database, "SELECT COUNT(*) FROM item WHERE job = ?1",
+                                  SQL_VALUES(SQL_TEXT(share->job)), &left);
+    *dropped += (size_t)(share->count - left);
+    return outcome;
+}
+
+// Shortens the longest histories, so that a frequent job does not displace the runs of a daily one.
+static int shorten_longest(struct database *database, size_t *ret_count)
+{
+    static const char largest[] =
+        "SELECT job, COUNT(*), COUNT(*) AS items FROM item GROUP BY job ORDER BY items DESC";
+    struct shares shares = {0};
+    int outcome = find_largest(database, largest, &shares);
+    for (size_t i = 0; !outcome && i < shares.count && shares.items[i].count > LONG_ITEM_COUNT; i++)
+        outcome = shorten(database, &shares.items[i], ret_count);
+    free(shares.items);
+    return outcome;
 }
 
 static int drop_oldest_items(struct database *database, size_t *ret_count)
@@ -218,7 +299,7 @@ static int drop_oldest_items(struct database *database, size_t *ret_count)
         series_read(statement, &listed[count++]);
     sqlite3_reset(statement);
     for (size_t i = 0; i < count && !outcome; i++)
-        outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])));
+        outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])), HISTORY_BY_SIZE);
     *ret_count = count;
     return outcome;
 }
@@ -238,13 +319,21 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
 // again before another 1/8 has been written (COMMIT_SWEEP_PART), so the file stays within the limit.
 static int enforce_size_limit(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
 {
+    static const char output[] =
+        "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
     if (outcome || used <= size_max_bytes / 8 * 7)
         return outcome;
     while (!outcome && used > size_max_bytes / 4 * 3) {
         size_t count = 0;
-        outcome = drop_oldest_output(database, &count);
+        int64_t output_bytes = 0;
+        outcome = database_number(database, output, NULL, &output_bytes);
+        // Output goes first only if it is what fills the database.
+        if (!outcome && (uint64_t)output_bytes < used / 3)
+            outcome = shorten_longest(database, &count);
+        if (!outcome && !count)
+            outcome = drop_oldest_output(database, &count);
         if (!outcome && !count)
             outcome = drop_oldest_items(database, &count);
         if (outcome || !count)
@@ -278,7 +367,13 @@ static int drop_obsolete(struct database *database)
         "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
         "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
     const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
+    static const char ends[] =
+        "DELETE FROM pruned AS p WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = p.job) "
+        "AND NOT EXISTS (SELECT 1 FROM cursor WHERE job = p.job) AND last < "
+        "(SELECT MIN(last) FROM item) - 365 * 86400000";
     int outcome = database_run(database, cursors, NULL);
+    if (!outcome)
+        outcome = database_run(database, ends, NULL);
     if (outcome)
         return outcome;
     return database_run(database, event_log,
@@ -299,6 +394,24 @@ int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dr
     outcome = database_end(database, outcome);
     if (!outcome)
         *dropped += count;
+    return outcome;
+}
+
+int prune_find_end(struct database *database, const char *job, struct history_end *ret_end)
+{
+    static const char of_job[] = "SELECT job, last, cause FROM pruned WHERE job = ?1";
+    static const char latest[] =
+        "SELECT job, last, cause FROM pruned WHERE ?1 = '' ORDER BY last DESC LIMIT 1";
+    struct history_end end = {0};
+    int outcome;
+    sqlite3_stmt *statement = database_prepare(database, job[0] ? of_job : latest, SQL_VALUES(SQL_TEXT(job)));
+    while (database_next(database, statement, &outcome)) {
+        snprintf(end.job, sizeof end.job, "%s", (const char *)sqlite3_column_text(statement, 0));
+        end.deleted_ms = sqlite3_column_int64(statement, 1);
+        end.limit = (enum history_limit)sqlite3_column_int(statement, 2);
+    }
+    if (!outcome)
+        *ret_end = end;
     return outcome;
 }
 

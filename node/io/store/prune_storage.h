@@ -2,11 +2,13 @@
 // too large.
 //
 // A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
-// History is therefore deleted by due time, together with all items that cover that time.
+// History is therefore deleted by due time, together with all items that cover that time. The newest deleted
+// due time is recorded, so that queries can report it and anti-entropy does not fetch older records again.
 #ifndef NODE_IO_STORE_PRUNE_STORAGE_H
 #define NODE_IO_STORE_PRUNE_STORAGE_H
 
 #include "node/io/store/database.h"
+#include "node/ledger/history_end.h"
 
 enum {
     PRUNE_EVENT_LOG_COUNT_MAX = 10000,
@@ -17,6 +19,7 @@ enum {
 struct prune_task {
     char job[NAME_JOB_SIZE];
     int64_t from_ms, cut_ms;
+    enum history_limit limit;
 };
 
 // Plans the deletion of old history of `job`, including output. It covers the finished due times that are
@@ -29,9 +32,12 @@ int prune_step(struct database *database, struct prune_task *task) WARN_UNUSED;
 bool prune_is_done(const struct prune_task *task);
 
 // Deletes superseded cursor records and old event-log entries, in its own transaction. If the database is
-// near `size_max_bytes`, also deletes the oldest output of the job with the most output, then the oldest
-// finished due times, and adds their number to `*dropped`.
+// near `size_max_bytes`, also deletes the oldest output of the jobs with the most output and the oldest due
+// times of the jobs with the longest history, and adds their number to `*dropped`.
 int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
+
+// Reads where the history of `job` ends. For "", reads the latest end of any job.
+int prune_find_end(struct database *database, const char *job, struct history_end *ret_end) WARN_UNUSED;
 
 // Returns the default database size limit: min(256 MiB, a tenth of the disk) minus space for the agent's
 // other files, but at least 2 MiB.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/io/store/job_records.h"
+#include "node/io/store/prune_storage.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/record/spread_settings.h"
@@ -460,6 +461,18 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     return 0;
 }
 
+static int answer_end(struct result_set *set, const char *job)
+{
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    struct history_end end = {0};
+    int outcome = prune_find_end(set->database, job, &end);
+    if (outcome || !end.deleted_ms)
+        return outcome;
+    history_end_encode(&end, &encoded);
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&encoded)}, NULL);
+    return 0;
+}
+
 int lookup_query(struct database *database, const struct effect_query *query,
                  const struct result_set_sink *sink, bool *ret_more)
 {
@@ -467,5 +480,6 @@ int lookup_query(struct database *database, const struct effect_query *query,
     struct effect_query bounded = *query;
     bounded.limit = MIN_OF(query->limit ? query->limit : LOOKUP_LIMIT_MAX, (uint32_t)LOOKUP_LIMIT_MAX);
     *ret_more = false;
-    return result_set_finish(&set, answer_by_kind(&set, &bounded, ret_more));
+    int outcome = query->wants_end ? answer_end(&set, query->job) : 0;
+    return result_set_finish(&set, outcome ? outcome : answer_by_kind(&set, &bounded, ret_more));
 }

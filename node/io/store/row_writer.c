@@ -300,7 +300,9 @@ static int undo(struct database *database, const struct effect_write *write)
     // Keep event-log entries that are dated in the future, but change their timestamps to now.
     static const char event_log[] =
         "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log};
+    static const char pruned[] = "UPDATE pruned SET last = ?2 WHERE last > ?2 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {cursors, ledger,    write->is_disputable ? mark : NULL,
+                                      items,   event_log, pruned};
     return run_all(database, statements, COUNT_OF(statements),
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }

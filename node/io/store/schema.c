@@ -8,7 +8,7 @@
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
               "an index and several queries hard-code these status values");
 
-enum { VERSION = 6 };
+enum { VERSION = 7 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -42,6 +42,9 @@ static const char TABLES[] =
     " WHERE last - first > 60000;"
 
     "CREATE TABLE incomplete (id BLOB PRIMARY KEY) WITHOUT ROWID;"
+
+    // For each job, the newest due time that pruning has deleted, and the enum history_limit that applied.
+    "CREATE TABLE pruned (job TEXT PRIMARY KEY, last INTEGER NOT NULL, cause INTEGER NOT NULL) WITHOUT ROWID;"
 
     "CREATE TABLE cursor (job TEXT NOT NULL, incarnation INTEGER NOT NULL, version INTEGER NOT NULL,"
     " trigger INTEGER NOT NULL, target BLOB NOT NULL, signer BLOB NOT NULL, decided INTEGER NOT NULL,"

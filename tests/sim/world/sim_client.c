@@ -58,6 +58,8 @@ void sim_client_reply(struct sim *sim, uint64_t client, struct bytes message, bo
     assert(outcome == 0);
     if (last)
         finish(answer, reply.exit_status, reply.text);
+    if (last)
+        reason_copy(answer->history_end.packed, sizeof answer->history_end.packed, reply.history_end);
     if (reply.kind == CONTROL_REPLY_LOG) { // the client drains its socket immediately
         const struct event event = {.kind = EVENT_CONTROL_DRAINED, .is.control.client = client};
         sim_node_post(answer->node, 1, &event, (struct bytes){0});

@@ -4,6 +4,7 @@
 #define TESTS_SIM_WORLD_SIM_CLIENT_H
 
 #include "proto/local/control_protocol.h"
+#include "proto/reason/reason.h"
 #include "tests/sim/world/sim_job.h"
 
 struct sim;
@@ -15,7 +16,8 @@ struct sim_answer { // the replies to one request
     bool is_done;
     uint32_t exit_status; // 3 if the node died before answering
     char text[256];
-    struct buffer *messages; // owned; encoded replies, without the final END
+    struct reason history_end; // from the final END
+    struct buffer *messages;   // owned; encoded replies, without the final END
     size_t count, capacity;
 };
 

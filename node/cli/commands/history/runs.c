@@ -224,8 +224,14 @@ static void print_document(const struct list *list, const struct control_reply *
         if (!row->is_task)
             tasks = json_object_get(object, "parts");
     }
-    document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
-                             document_texts(end->unreachable, end->unreachable_count)));
+    json_t *document = json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
+                                 document_texts(end->unreachable, end->unreachable_count));
+    json_t *last = reply_json(end, NULL);
+    static const char *const KEYS[] = {"history_end", "history_end_code", "history_end_clauses"};
+    for (size_t i = 0; i < COUNT_OF(KEYS); i++)
+        json_object_set(document, KEYS[i], json_object_get(last, KEYS[i]));
+    json_decref(last);
+    document_print(document);
 }
 
 static int read_request(const struct command_line *line, const struct list *list,
@@ -254,7 +260,10 @@ static int show(const struct command_line *line, struct client *client, struct c
     else
         print_grid(list);
     bool is_empty = list->runs.count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
-    if (is_empty && list->problem)
+    if (reason_code(client->end.history_end) && !command_line_has(line, "json"))
+        print_notice("%s%s", is_empty ? "nothing found, but " : "",
+                     local_time_reason(list->zone.zone, client->end.history_end, clock_wall_ms()).text);
+    else if (is_empty && list->problem)
         print_notice("nothing has run: %s", reason_text(list->problem).text);
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"

@@ -244,6 +244,10 @@ static void print_screen(const struct inquiry *inquiry)
     const struct control_why *why = &inquiry->why;
     if (inquiry->note[0])
         wrap_format("%s", inquiry->note);
+    if (reason_code(why->reason) == REASON_HISTORY_ENDS) {
+        wrap_format("%s", local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms).text);
+        return;
+    }
     if (why->is_due)
         print_head(inquiry);
     else

@@ -158,6 +158,9 @@ static int find_missing(struct client *client, const char *job, struct backfill 
     if (client->end.exit_status == COMMAND_PARTIAL)
         return print_failure("some nodes are unreachable, so the history is incomplete; omit --missing to "
                              "run the whole range");
+    if (reason_code(client->end.history_end))
+        return print_failure("cannot tell which runs are missing; use a later --from: %s",
+                             reason_text(client->end.history_end).text);
     if (rows >= ROW_COUNT_MAX)
         return print_failure(
             "there are too many runs since --from to search for the missing ones; use a later --from");
