@@ -11,6 +11,14 @@ bool fixed_delay_is(const struct trigger_state *state)
     return state->end_period_ms > 0;
 }
 
+bool fixed_delay_is_used(const struct job *job)
+{
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (fixed_delay_is(&job->triggers[i]))
+            return true;
+    return false;
+}
+
 static bool is_unfinished(const struct definition *definition, const struct attempts_row *due)
 {
     struct retry retry;
