@@ -55,6 +55,7 @@ static void boot(struct core *core, const struct event_boot *boot)
     self->id = node_id_of(&boot->node_key);
     self->signer = (struct envelope_signer){boot->fleet, boot->node_key, boot->node_secret};
     memcpy(self->datagram_secret, boot->datagram_secret, sizeof self->datagram_secret);
+    verified_records_init(&self->verified, bytes_of(self->datagram_secret, sizeof self->datagram_secret));
     memcpy(self->instance, boot->instance, sizeof self->instance);
     self->fleet = boot->fleet;
     self->generation = self->announced = boot->generation;
@@ -92,6 +93,8 @@ static void load_row(struct core *core, const struct event_row *row)
         return;
     }
     ingest_retry(&core->ingest);
+    if (row->kind != EVENT_ROW_META && !row->index)
+        verified_records_add(&core->self.verified, row->envelope);
     if (row->kind != EVENT_ROW_META)
         ledger_apply_row(&core->ingest, row);
     else if (strcmp(row->is.meta.key, "drained") == 0)

@@ -21,6 +21,20 @@
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
 
+// Checks the record's signature unless the same bytes were verified before. Sets *ret_id if it is valid.
+static bool verify(struct self *self, const struct envelope *envelope, const struct public_key *key,
+                   struct record_id *ret_id)
+{
+    if (verified_records_has(&self->verified, envelope->raw)) {
+        *ret_id = envelope_id(envelope, &self->fleet, key);
+        return true;
+    }
+    if (envelope_verify(envelope, &self->fleet, key, ret_id))
+        return false;
+    verified_records_add(&self->verified, envelope->raw);
+    return true;
+}
+
 bool ledger_receive_read(struct self *self, struct bytes bytes,
                          void (*each)(void *context, const struct event_row *row), void *context)
 {
@@ -31,7 +45,7 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
     if (envelope_parse(bytes, &envelope))
         return false;
     const struct directory_node *node = directory_find(&self->directory, &envelope.signer);
-    if (!node || node->is_purged || envelope_verify(&envelope, &self->fleet, &node->key, &id))
+    if (!node || node->is_purged || !verify(self, &envelope, &node->key, &id))
         return false;
     struct event_row row = {.envelope = bytes, .record = id.hash, .signer = envelope.signer};
     bool is_read = row_list_decode(&envelope, &arena, &items) == 0;

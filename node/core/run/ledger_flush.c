@@ -119,6 +119,7 @@ static uint64_t write_record(struct runs *runs, const struct batch *batch)
                                        .signer = runs->self->id,
                                        .envelope = buffer_view(&envelope)};
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
+    verified_records_add(&runs->self->verified, buffer_view(&envelope));
     offer_to_replicas(runs, batch, &id.hash, buffer_view(&envelope));
     notify_downstream(runs, batch, &id.hash, buffer_view(&envelope));
     return ticket;
