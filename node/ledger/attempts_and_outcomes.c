@@ -445,6 +445,48 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
     table->count = kept;
 }
 
+static bool is_evictable(const struct attempt_table *table, const struct attempts_row *due,
+                         const struct node_id *node)
+{
+    for (size_t i = 0; i < due->attempt_count; i++)
+        if (!node_id_equal(responsible_node(&due->attempts[i]), node))
+            return false;
+    return due->attempt_count && is_settled(due, INT64_MIN / 2) && !find_parent(table, due) &&
+           !attempts_next_task(table, &due->key, due);
+}
+
+struct finished {
+    int64_t settled_ms;
+    size_t index;
+};
+
+static int by_settled(const void *a, const void *b)
+{
+    const struct finished *left = a, *right = b;
+    int order = ORDER(left->settled_ms, right->settled_ms);
+    return order ? order : ORDER(left->index, right->index);
+}
+
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count)
+{
+    AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
+    AUTO_FREE bool *is_evicted = base_alloc(table->count + 1, sizeof *is_evicted);
+    size_t found_count = 0, kept = 0;
+    for (size_t i = 0; i < table->count; i++)
+        if (is_evictable(table, &table->items[i], node))
+            found[found_count++] = (struct finished){table->items[i].settled_ms, i};
+    qsort(found, found_count, sizeof *found, by_settled);
+    for (size_t i = 0; i < MIN_OF(count, found_count); i++)
+        is_evicted[found[i].index] = true;
+    for (size_t i = 0; i < table->count; i++) {
+        if (is_evicted[i])
+            free(table->items[i].attempts);
+        else
+            table->items[kept++] = table->items[i];
+    }
+    table->count = kept;
+}
+
 bool attempts_is_backfill(const struct attempts_key *key)
 {
     return key->due_ms != 0 && !hash_is_zero(&key->cause);

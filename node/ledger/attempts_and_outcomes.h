@@ -114,6 +114,10 @@ void attempts_remove(struct attempt_table *table, const struct attempts_key *key
 // Removes occurrences that finished before `before_ms` from memory, but keeps at least `keep` finished ones.
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep);
 
+// Removes up to `count` finished occurrences whose attempts all count for `node` (attempts_count_of), those
+// that finished first. Fan-out runs and their tasks are left to attempts_evict().
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count);
+
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.
 struct attempts_row *attempts_next_task(const struct attempt_table *table, const struct attempts_key *parent,

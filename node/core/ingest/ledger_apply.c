@@ -146,17 +146,40 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
 
-static bool reserve_quota(struct ingest *ingest, const struct job *job, const struct node_id *signer,
+// Makes room in memory for `count` more attempts of `signer`. At the limit, the signer's oldest finished
+// occurrences give way, since they are on disk. Returns false if the limit is taken up by unfinished ones.
+static bool reserve_quota(struct ingest *ingest, struct job *job, const struct node_id *signer,
                           uint32_t count)
 {
+    if (!count)
+        return true;
     size_t quota = ingest->jobs->attempt_rows > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
                                                                         : LEDGER_APPLY_PER_SIGNER_MAX;
     quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
-    if (!is_self(ingest, signer) && attempts_count_of(&job->attempts, signer) + count > quota)
-        return false;
+    size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
+    if (needed > quota) {
+        // Evict an eighth more than necessary, so that not every record has to do this.
+        attempts_evict_oldest(&job->attempts, signer, needed - quota + quota / 8);
+        if (attempts_count_of(&job->attempts, signer) + count > quota)
+            return false;
+    }
     // This total is only ever increased here. A recount once per second accounts for removed attempts.
     ingest->jobs->attempt_rows += count;
     return true;
+}
+
+// Returns how many of the runs in a claim or result are not in the job's attempt table. The others need no
+// quota: refusing the result of a known claim would leave that claim open.
+static uint32_t count_new_runs(const struct job *job, const struct event_row *row)
+{
+    struct row_run run;
+    uint32_t count = 0;
+    for (uint32_t i = 0; row_run(row, i, &run); i++) {
+        const struct attempts_key key = attempts_key_of(row_occurrence(row), run.due_ms);
+        const struct attempts_row *due = attempts_find(&job->attempts, &key);
+        count += !due || !attempts_find_attempt(due, &run.id);
+    }
+    return count;
 }
 
 // Returns an upper bound on how far the node's clock is ahead of this one, from probe measurements.
@@ -269,7 +292,7 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
     // This node's stored claims were validated when written
     bool is_own = !ingest->self->is_ready && is_self(ingest, &row->signer);
     if ((!is_own && !is_valid_claim(job, &claim, &row->signer)) ||
-        !reserve_quota(ingest, job, &row->signer, claim.count))
+        !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
         return;
     if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
         owner_recheck_later(ingest->jobs, job);
@@ -308,7 +331,7 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
     // is dated in the future. That node's clock may be ahead of ours.
     bool is_awaited = is_owned && attempts_was_running(&job->attempts, &result->run, &job->ownership.epoch);
     if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
-        !reserve_quota(ingest, job, &row->signer, MAX_OF(result->count, 1u)))
+        !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
         return;
     ledger_writer_apply_result(job, result, &row->signer);
     correct_times(ingest, job, ledger_result_ended_ms(result, 0));

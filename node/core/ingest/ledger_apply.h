@@ -7,7 +7,7 @@
 // - an expelled node's records about future due times;
 // - records whose due time (or last due time, if they cover several) is too far ahead of the local clock;
 // - claims for times that are not due, on behalf of other nodes, or without an epoch;
-// - records beyond the limit on the attempts that one signer may have for a job.
+// - records beyond the limit on the unfinished attempts that one signer may have for a job.
 //
 // A malicious member can therefore only invalidate its own records. Only the job's owner may claim future due
 // times, and no node may report their results. The owner resolves other nodes' claims for past due times
