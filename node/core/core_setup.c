@@ -12,6 +12,7 @@
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -76,6 +77,7 @@ void core_free(struct core *core)
     takeovers_deinit(&core->takeovers);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
+    catch_up_deinit(&core->ledger.catch_up);
     provisional_deinit(&core->ledger.provisional);
     peer_query_deinit(&core->ingest);
     coalesce_deinit(&core->runs.held);

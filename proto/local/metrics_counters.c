@@ -82,6 +82,7 @@ enum metrics_class metrics_class_of(uint8_t message_type)
         return METRICS_TABLE;
     case MESSAGE_STORE:
     case MESSAGE_STORED:
+    case MESSAGE_CATCH_UP:
     case MESSAGE_PROVISIONAL:
         return METRICS_LEDGER;
     case MESSAGE_OFFER:

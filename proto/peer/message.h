@@ -63,6 +63,9 @@ enum message_type {
     MESSAGE_MEMBERS_WANT,
     MESSAGE_PATH, // checks a link, or whether a node can be dialled. Body: u8 (enum message_path_kind)
     MESSAGE_ECHO, // tests whether links work at all. Body: u8 (1 for a request, 0 for a reply).
+    // The records that MESSAGE_MISSING asked for, in the layout of MESSAGE_STORE. An empty list ends the
+    // batch.
+    MESSAGE_CATCH_UP,
     // This and the following types are queries (struct message_query). The receiver answers the first six
     // from its database (enum effect_query_kind).
     MESSAGE_QUERY_RUNS,

@@ -13,6 +13,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -115,6 +116,7 @@ static void start_round(struct core *core)
     stall_detection_tick(core);
     anti_entropy_tick(&core->ledger);
     zone_agreement_tick(&core->jobs);
+    catch_up_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);

@@ -20,6 +20,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/peer_reply_gathering.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/replication.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/datagram_peers.h"
@@ -132,10 +133,10 @@ static bool handle_path(struct core *core, struct link *link, struct bytes body)
 // Returns true for the message types used to sync data between this node and its clone (clone_detection.h).
 static bool is_for_clone(uint8_t type)
 {
-    static const uint8_t types[] = {MESSAGE_STORE,       MESSAGE_RECORDS,     MESSAGE_RECONCILE,
-                                    MESSAGE_AUTHORITY,   MESSAGE_WANT,        MESSAGE_COMPARE,
-                                    MESSAGE_COMPARED,    MESSAGE_OFFER,       MESSAGE_MISSING,
-                                    MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT};
+    static const uint8_t types[] = {MESSAGE_STORE,       MESSAGE_RECORDS,      MESSAGE_RECONCILE,
+                                    MESSAGE_AUTHORITY,   MESSAGE_WANT,         MESSAGE_COMPARE,
+                                    MESSAGE_COMPARED,    MESSAGE_OFFER,        MESSAGE_MISSING,
+                                    MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT, MESSAGE_CATCH_UP};
     return memchr(types, type, sizeof types) != NULL;
 }
 
@@ -166,10 +167,12 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return sync_reconcile(&core->net, from, body);
     case MESSAGE_STORE:
         return ledger_receive(&core->ingest, from, body);
+    case MESSAGE_CATCH_UP:
+        return ledger_receive_catch_up(&core->ingest, from, body);
     case MESSAGE_STORED:
         return replication_acknowledged(&core->ledger, from, body);
     case MESSAGE_OFFER:
-        return anti_entropy_on_offer(&core->ledger, from, body);
+        return catch_up_on_offer(&core->ledger, from, body);
     case MESSAGE_MISSING:
         return anti_entropy_on_missing(&core->ledger, from, body);
     case MESSAGE_TAKEOVER:

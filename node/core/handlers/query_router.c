@@ -4,6 +4,7 @@
 #include "node/core/core_state.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/query_id.h"
@@ -19,6 +20,9 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         return;
     case QUERY_ANTI_ENTROPY:
         (void)anti_entropy_row(&core->ledger, query, row);
+        return;
+    case QUERY_CATCH_UP:
+        catch_up_row(&core->ledger, row->is.list);
         return;
     case QUERY_TAKEOVER:
         (void)takeover_row(&core->takeovers, query, row);
@@ -49,6 +53,9 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_ANTI_ENTROPY:
         (void)anti_entropy_rows_done(&core->ledger, query, more);
+        return;
+    case QUERY_CATCH_UP:
+        catch_up_rows_done(&core->ledger);
         return;
     case QUERY_TAKEOVER:
         (void)takeover_rows_done(&core->takeovers, query);

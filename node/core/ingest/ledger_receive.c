@@ -10,6 +10,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -59,6 +60,7 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
 struct batch {
     struct ingest *ingest;
     const struct node_id *from;
+    bool is_catch_up; // the record came by anti-entropy
     bool is_segment;
     bool is_plausible; // at least one item is not dated in the future
     bool is_known;     // at least one item's job is known here
@@ -147,7 +149,7 @@ static bool has_capacity(const struct ingest *ingest, const struct node_id *from
     return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
 }
 
-bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body)
+static bool receive(struct ingest *ingest, const struct node_id *from, struct bytes body, bool is_catch_up)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
@@ -159,7 +161,7 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
         // stored. No write completion may come to send them.
         replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
-        struct batch batch = {.ingest = ingest, .from = from};
+        struct batch batch = {.ingest = ingest, .from = from, .is_catch_up = is_catch_up};
         if (!ledger_receive_read(ingest->self, list.items[i], apply_item, &batch) || is_void(&batch)) {
             ingest->self->rejected++;
             continue;
@@ -170,6 +172,7 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
             .to = *from,
             .id = batch.id,
             .size = list.items[i].size,
+            .is_silent = is_catch_up,
             .ticket = batch.is_plausible ? store_record(ingest, &batch, list.items[i])
                                          : ingest->self->settled_ticket};
         *APPEND(sync->receipts, sync->receipt_count, sync->receipt_capacity) = receipt;
@@ -178,7 +181,19 @@ bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct by
     // all peers again to pass them on.
     if (is_well_formed && list.count && node_id_equal(from, &ingest->self->id))
         anti_entropy_forget(ingest->ledger);
+    if (is_well_formed && is_catch_up)
+        catch_up_received(ingest->ledger, from, list.count);
     return is_well_formed;
+}
+
+bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body)
+{
+    return receive(ingest, from, body, false);
+}
+
+bool ledger_receive_catch_up(struct ingest *ingest, const struct node_id *from, struct bytes body)
+{
+    return receive(ingest, from, body, true);
 }
 
 // Applies a result or skip record that its signer has not written to disk yet. It must come directly from the

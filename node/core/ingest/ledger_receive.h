@@ -22,6 +22,8 @@ bool ledger_receive_read(struct self *self, struct bytes envelope,
 // Handles MESSAGE_STORE, in which a peer sends ledger records for this node to store. Returns false if the
 // message is malformed.
 bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body);
+// Handles MESSAGE_CATCH_UP: like ledger_receive(), but for old records that this node was missing.
+bool ledger_receive_catch_up(struct ingest *ingest, const struct node_id *from, struct bytes body);
 // Handles a message with run results that the sending node has not written to its disk yet
 // (replication/provisional_results.h). This node applies them in memory but does not store them. Returns
 // false if the message is malformed.

@@ -51,7 +51,7 @@ static void add_job(struct ledger *ledger, const char *name)
     for (size_t i = 0; i < job.replica_count; i++)
         if (!find_peer(page, &job.replicas[i]))
             *APPEND(page->peers, page->peer_count, page->peer_capacity) =
-                (struct anti_entropy_peer){.id = job.replicas[i]};
+                (struct anti_entropy_peer){.id = job.replicas[i], .offer_count = MESSAGE_LIST_MAX};
     page->jobs[page->job_count++] = job;
 }
 
@@ -86,7 +86,8 @@ static void end_walk(struct ledger *ledger)
 
 static bool is_answered(const struct anti_entropy_peer *peer)
 {
-    return peer->has_compared && !peer->reading && !peer->is_offered && peer->offered_size == peer->ids.size;
+    return peer->has_compared && !peer->reading && !peer->is_offered && !peer->is_sending &&
+           peer->end == peer->ids.size / HASH_SIZE;
 }
 
 static bool is_in_sync(struct anti_entropy_page *page, const struct anti_entropy_job *job)
@@ -267,19 +268,75 @@ bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from,
 
 // --- offering ---
 
+static const struct hash *ids_of(const struct anti_entropy_peer *peer)
+{
+    return (const struct hash *)peer->ids.data;
+}
+
+static int by_id_and_position(const void *a, const void *b)
+{
+    const struct hash *left = *(const struct hash *const *)a, *right = *(const struct hash *const *)b;
+    int order = memcmp(left, right, sizeof *left);
+    return order ? order : (left > right) - (left < right);
+}
+
+// Keeps only the first copy of each id. A record that covers many jobs is listed once for each of them.
+static void drop_repeated_ids(struct buffer *list)
+{
+    struct hash *ids = (struct hash *)list->data;
+    size_t count = list->size / HASH_SIZE, kept = 0;
+    AUTO_FREE struct hash **sorted = base_alloc(count + 1, sizeof *sorted);
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = &ids[i];
+    qsort(sorted, count, sizeof *sorted, by_id_and_position);
+    for (size_t i = count; i-- > 1;)
+        if (hash_equal(sorted[i], sorted[i - 1]))
+            *sorted[i] = (struct hash){{0}};
+    for (size_t i = 0; i < count; i++)
+        if (!hash_is_zero(&ids[i]))
+            ids[kept++] = ids[i];
+    list->size = kept * HASH_SIZE;
+}
+
 static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
 {
-    if (peer->is_offered || peer->reading || peer->offered_size == peer->ids.size)
+    size_t count = MIN_OF(peer->ids.size / HASH_SIZE - peer->end, peer->offer_count);
+    if (!count)
         return;
     CLEANUP(buffer_deinit) struct buffer body = {0};
     const struct message_offer offer = {
-        .number = ledger->anti_entropy.page.number,
-        .ids = (const struct hash *)(peer->ids.data + peer->offered_size),
-        .count = MIN_OF((peer->ids.size - peer->offered_size) / HASH_SIZE, (size_t)MESSAGE_LIST_MAX)};
-    peer->offered_size += offer.count * HASH_SIZE;
+        .number = ledger->anti_entropy.page.number, .ids = ids_of(peer) + peer->end, .count = count};
+    peer->first = peer->end;
+    peer->end += count;
     peer->is_offered = true;
+    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
     message_offer_encode(&offer, &body);
     (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
+}
+
+// Sends the records of one batch, and then the empty list that ends this node's turn at the peer.
+static void send_batch(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
+                       size_t count)
+{
+    for (size_t at = 0, written = 1; written; at += written) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        written = message_list_encode(at < count ? envelopes + at : NULL, count - at, &body);
+        (void)links_send(ledger->net, to, MESSAGE_CATCH_UP, buffer_view(&body));
+    }
+}
+
+// Finishes an offer and makes the next one. `unsent` is the first record that did not fit into the batch, or
+// NULL. The next offer then starts with that record, and is only as long as the part that did fit.
+static void end_offer(struct ledger *ledger, struct anti_entropy_peer *peer, const struct hash *unsent)
+{
+    size_t end = peer->first + 1; // always advance, whatever the peer asked for
+    while (end < peer->end && !(unsent && hash_equal(&ids_of(peer)[end], unsent)))
+        end++;
+    size_t count = end < peer->end ? end - peer->first : peer->offer_count + peer->offer_count / 4;
+    peer->offer_count = MIN_OF(MAX_OF(count, (size_t)ANTI_ENTROPY_OFFER_COUNT_MIN), (size_t)MESSAGE_LIST_MAX);
+    peer->end = end;
+    offer_next(ledger, peer);
+    end_page_if_answered(ledger);
 }
 
 bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, struct bytes body)
@@ -288,38 +345,49 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
     if (message_offer_decode(body, &missing))
         return false;
     struct anti_entropy_peer *peer = find_page_peer(ledger, from, missing.number);
-    if (!peer || !peer->is_offered)
+    if (!peer || !peer->is_offered) {
+        if (missing.count)
+            send_batch(ledger, from, NULL, 0); // the offer has timed out, so let the next peer have its turn
         return true;
+    }
     peer->is_offered = false;
     ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
-    if (missing.count) {
-        const struct anti_entropy_scan scan = {
-            .mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = missing.number};
-        struct effect_query query = {
-            .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(missing.ids, missing.count * HASH_SIZE)};
-        peer->had_gaps = true;
-        anti_entropy_begin(ledger, &scan, &query);
+    if (!missing.count) {
+        end_offer(ledger, peer, NULL);
+        return true;
     }
-    offer_next(ledger, peer);
-    end_page_if_answered(ledger);
+    size_t count = MIN_OF(missing.count, (size_t)ANTI_ENTROPY_BATCH_COUNT);
+    struct anti_entropy_scan scan = {.mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = missing.number};
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(missing.ids, count * HASH_SIZE)};
+    if (count < missing.count)
+        scan.unsent = missing.ids[count];
+    peer->had_gaps = peer->is_sending = true;
+    anti_entropy_begin(ledger, &scan, &query);
     return true;
 }
 
-static void flush_batch(struct ledger *ledger, struct anti_entropy_scan *scan)
+static void batch_record(struct anti_entropy_scan *scan, const struct event_row *row)
 {
-    (void)replication_send(ledger, &scan->peer, scan->held, scan->held_count);
-    for (size_t i = 0; i < scan->held_count; i++)
-        free((void *)(uintptr_t)scan->held[i].data);
-    scan->held_count = scan->held_size = 0;
+    if (scan->held_size >= ANTI_ENTROPY_BATCH_SIZE) {
+        if (!scan->is_full)
+            scan->unsent = row->record;
+        scan->is_full = true;
+        return;
+    }
+    *APPEND(scan->held, scan->held_count, scan->held_capacity) =
+        bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
+    scan->held_size += row->envelope.size;
 }
 
-static void batch_record(struct ledger *ledger, struct anti_entropy_scan *scan, struct bytes envelope)
+static void on_records_read(struct ledger *ledger, const struct anti_entropy_scan *scan)
 {
-    *APPEND(scan->held, scan->held_count, scan->held_capacity) =
-        bytes_of(base_copy(envelope.data, envelope.size), envelope.size);
-    scan->held_size += envelope.size;
-    if (scan->held_size >= ANTI_ENTROPY_HELD_SIZE)
-        flush_batch(ledger, scan);
+    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
+    send_batch(ledger, &scan->peer, scan->held, scan->held_count);
+    if (!peer)
+        return;
+    peer->is_sending = false;
+    end_offer(ledger, peer, hash_is_zero(&scan->unsent) ? NULL : &scan->unsent);
 }
 
 // --- disk query results ---
@@ -336,6 +404,9 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
     struct anti_entropy_peer *peer;
     if (!scan)
         return false;
+    // Reading long histories takes time, which does not count against the peers.
+    if (scan->mode != ANTI_ENTROPY_COMPARING && is_current(page, scan->number))
+        page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
     switch (scan->mode) {
     case ANTI_ENTROPY_NAMING:
         if (is_current(page, scan->number))
@@ -351,10 +422,9 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
             buffer_add(&peer->ids, row->is.list.data, row->is.list.size);
         break;
     case ANTI_ENTROPY_SENDING:
-        batch_record(ledger, scan, row->envelope);
+        batch_record(scan, row);
         break;
     case ANTI_ENTROPY_COMPARING:
-    case ANTI_ENTROPY_CHECKING:
         anti_entropy_reply_row(ledger, scan, row);
         break;
     }
@@ -367,7 +437,9 @@ static void on_ids_read(struct ledger *ledger, const struct anti_entropy_scan *s
     if (!peer)
         return;
     assert(peer->reading > 0);
-    peer->reading--;
+    if (--peer->reading)
+        return;
+    drop_repeated_ids(&peer->ids);
     offer_next(ledger, peer);
     end_page_if_answered(ledger);
 }
@@ -388,10 +460,9 @@ static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, 
         on_ids_read(ledger, scan);
         return;
     case ANTI_ENTROPY_SENDING:
-        flush_batch(ledger, scan);
+        on_records_read(ledger, scan);
         return;
     case ANTI_ENTROPY_COMPARING:
-    case ANTI_ENTROPY_CHECKING:
         anti_entropy_reply_done(ledger, scan);
         return;
     }

@@ -5,7 +5,7 @@
 //            <------------------------------- COMPARED   the jobs that differ, with digests by age
 //   OFFER    record ids, back to the oldest mismatch ->
 //            <-------------------------------- MISSING   the ids that it is missing
-//   STORE    the records ------------------------------> stored like new records (replication.h)
+//   CATCH_UP the records, one batch ------------------>  stored; then the next OFFER (catch_up_turns.h)
 //
 // The requester names the first due time to compare, because nodes prune at different moments. If the replica
 // has pruned part of that range, it reports where its history starts and nothing older is offered.
@@ -44,8 +44,10 @@ enum {
     // Delay before comparing all jobs again after missing records were found; doubles each time
     ANTI_ENTROPY_RETRY_MS = 5000,
     ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
-    ANTI_ENTROPY_SCAN_COUNT_MAX = 4,    // concurrent OFFER messages handled per peer
-    ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // bytes of records batched into one message
+    // Limits on the records sent in answer to one MISSING message. The rest are offered again.
+    ANTI_ENTROPY_BATCH_COUNT = 512,
+    ANTI_ENTROPY_BATCH_SIZE = 128 * 1024,
+    ANTI_ENTROPY_OFFER_COUNT_MIN = 16,
 };
 
 struct anti_entropy_job { // one job in the batch of jobs being compared with their replicas
@@ -59,10 +61,13 @@ struct anti_entropy_job { // one job in the batch of jobs being compared with th
 
 struct anti_entropy_peer { // a peer that is a replica of at least one job in the batch being compared
     struct node_id id;
-    bool has_compared, is_offered, had_gaps;
-    size_t reading;      // number of jobs whose record ids are being read for this peer
-    struct buffer ids;   // owned; record ids to offer
-    size_t offered_size; // bytes of `ids` already offered
+    bool has_compared, had_gaps;
+    bool is_offered;    // an OFFER awaits its reply
+    bool is_sending;    // the records that the peer is missing are being read
+    size_t reading;     // number of jobs whose record ids are being read for this peer
+    struct buffer ids;  // owned; record ids to offer
+    size_t first, end;  // indexes into `ids` of the latest offer; the next one starts at `end`
+    size_t offer_count; // ids per offer, adapted so that the missing records fill about one batch
 };
 
 struct anti_entropy_page {         // a batch of jobs that are compared together
@@ -86,7 +91,6 @@ enum anti_entropy_scan_mode {
     ANTI_ENTROPY_OFFERING,  // reading a job's record ids to offer them to a peer
     ANTI_ENTROPY_SENDING,   // reading records that a peer is missing
     ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a peer's COMPARE message
-    ANTI_ENTROPY_CHECKING,  // checking which offered records we already have
 };
 
 struct anti_entropy_scan { // a local disk query in progress
@@ -96,8 +100,10 @@ struct anti_entropy_scan { // a local disk query in progress
     uint64_t number; // number of the peer's message, or of this node's batch of jobs
     uint16_t index;  // position of the job in the batch being compared
     uint8_t digest[MESSAGE_DIGEST_SIZE];
-    struct bytes *held; // records batched for the next message; array and contents are owned
+    struct bytes *held; // the batch of records to send; array and contents are owned
     size_t held_count, held_capacity, held_size;
+    bool is_full;
+    struct hash unsent; // id of the first record that did not fit into the batch, or zero
 };
 
 struct anti_entropy_request { // a peer's COMPARE request that is being answered
@@ -144,10 +150,9 @@ bool anti_entropy_is_synced(struct ledger *ledger);
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
 bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
 
-// Handlers for COMPARE, COMPARED, OFFER and MISSING. Each returns false if the message is malformed.
+// Handlers for COMPARE, COMPARED and MISSING. Each returns false if the message is malformed.
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body);
 bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from, struct bytes body);
-bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body);
 bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, struct bytes body);
 
 // --- internal to anti_entropy*.c ---
@@ -162,7 +167,7 @@ void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *s
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms);
 // These two functions handle a row, and the end, of a disk query that this node runs to answer a peer's
-// COMPARE or OFFER message.
+// COMPARE message.
 void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                             const struct event_row *row);
 void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan);

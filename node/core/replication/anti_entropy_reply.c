@@ -46,50 +46,9 @@ bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, 
     return is_well_formed;
 }
 
-static size_t count_checks(const struct ledger *ledger, const struct node_id *from)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < ledger->anti_entropy.scan_count; i++)
-        count += ledger->anti_entropy.scans[i].mode == ANTI_ENTROPY_CHECKING &&
-                 node_id_equal(&ledger->anti_entropy.scans[i].peer, from);
-    return count;
-}
-
-// Handles a peer's OFFER of record ids. Offers are ignored while our disk is full or has failed; the peer
-// will retry. Offers from a clone of this node are still handled, because the clone may be erased soon and
-// cannot sync with any other node.
-bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body)
-{
-    struct message_offer offer;
-    if (message_offer_decode(body, &offer))
-        return false;
-    if ((ledger->self->storage != EVENT_STORAGE_OK && !node_id_equal(from, &ledger->self->id)) ||
-        count_checks(ledger, from) >= ANTI_ENTROPY_SCAN_COUNT_MAX)
-        return true;
-    const struct anti_entropy_scan scan = {
-        .mode = ANTI_ENTROPY_CHECKING, .peer = *from, .number = offer.number};
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_MISSING, .job = "", .ids = bytes_of(offer.ids, offer.count * HASH_SIZE)};
-    anti_entropy_begin(ledger, &scan, &query);
-    return true;
-}
-
-static void send_missing(struct ledger *ledger, const struct anti_entropy_scan *scan, struct bytes missing)
-{
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    const struct message_offer reply = {
-        .number = scan->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
-    message_offer_encode(&reply, &body);
-    (void)links_send(ledger->net, &scan->peer, MESSAGE_MISSING, buffer_view(&body));
-}
-
 void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                             const struct event_row *row)
 {
-    if (scan->mode == ANTI_ENTROPY_CHECKING) {
-        send_missing(ledger, scan, row->is.list);
-        return;
-    }
     struct message_compared *compared = find_request(ledger, &scan->peer)->compared;
     struct message_compared_job *job = &compared->differing[compared->count];
     uint8_t digest[MESSAGE_DIGEST_SIZE];
@@ -102,8 +61,6 @@ void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_sca
 
 void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan)
 {
-    if (scan->mode == ANTI_ENTROPY_CHECKING)
-        return;
     struct anti_entropy_request *request = find_request(ledger, &scan->peer);
     assert(request && request->reading > 0 && request->compared);
     if (--request->reading)

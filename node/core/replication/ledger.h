@@ -6,6 +6,7 @@
 //   replication    sends each new record to its jobs' replicas until they acknowledge it
 //   provisional    keeps copies of results that other nodes have not written to disk yet
 //   anti_entropy   finds and sends older records that a replica is missing
+//   catch_up       receives those records, from one peer at a time
 //   retention      prunes old history
 //
 // The in-memory view of local and received records is in ledger/attempts_and_outcomes.h.
@@ -13,6 +14,7 @@
 #define NODE_CORE_REPLICATION_LEDGER_H
 
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -26,6 +28,7 @@ struct ledger {
     struct ledger_writer writer;
     struct replication replication;
     struct anti_entropy anti_entropy;
+    struct catch_up catch_up;
     struct provisional provisional;
     struct retention retention;
 };

@@ -296,12 +296,14 @@ static void acknowledge(struct ledger *ledger, size_t first, const struct node_i
         const struct replication_receipt receipt = state->receipts[i];
         bool is_acked = receipt.ticket <= ledger->self->settled_ticket && node_id_equal(&receipt.to, to) &&
                         ids.size < (size_t)MESSAGE_LIST_MAX * HASH_SIZE;
-        if (is_acked)
-            buffer_add(&ids, receipt.id.b, sizeof receipt.id.b);
-        else
+        if (!is_acked)
             state->receipts[kept++] = receipt;
+        else if (!receipt.is_silent)
+            buffer_add(&ids, receipt.id.b, sizeof receipt.id.b);
     }
     state->receipt_count = kept;
+    if (!ids.size)
+        return;
     message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
     links_send(ledger->net, to, MESSAGE_STORED, buffer_view(&body));
 }

@@ -48,6 +48,7 @@ struct replication_receipt { // a peer's record to acknowledge once it is durabl
     struct hash id;
     size_t size;
     uint64_t ticket;
+    bool is_silent; // the record came by anti-entropy, so the peer expects no acknowledgement
 };
 
 struct replication {

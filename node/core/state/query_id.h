@@ -11,6 +11,7 @@ enum query_owner {
     QUERY_API, // a client's request; the same id is used when other nodes are queried for it
     QUERY_PEER,
     QUERY_ANTI_ENTROPY,
+    QUERY_CATCH_UP,
     QUERY_TAKEOVER,
     QUERY_RUN_LOG,
     QUERY_CIRCUIT_BREAKER,

@@ -118,7 +118,8 @@ static void missing_records_are_sent_and_compared_again(void **state)
     assert_int_equal(offer.count, COUNT_OF(records));
     reply_missing(number, 1);
     answer_query(EFFECT_QUERY_RECORDS, bytes_of_text("envelope"));
-    assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_STORE), 1);
+    assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_CATCH_UP),
+                     2);                          // one record, then the end
     assert_false(anti_entropy_is_synced(ledger)); // not done until the replica is missing nothing
 }
 
@@ -231,16 +232,51 @@ static void only_missing_records_of_an_offer_are_requested(void **state)
     struct buffer body = {0};
     message_offer_encode(&offer, &body);
     core->self.storage = EVENT_STORAGE_FULL; // a node with a full disk requests no records
-    assert_true(anti_entropy_on_offer(ledger, &replica, buffer_view(&body)));
+    assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
     assert_null(support_core_next(core, EFFECT_QUERY));
     core->self.storage = EVENT_STORAGE_OK;
-    assert_true(anti_entropy_on_offer(ledger, &replica, buffer_view(&body)));
-    answer_query(EFFECT_QUERY_MISSING, bytes_of(records[1].b, sizeof records[1]));
+    assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
+    assert_int_equal(support_core_next(core, EFFECT_QUERY)->is.query.kind, EFFECT_QUERY_MISSING);
+    catch_up_row(ledger, bytes_of(records[1].b, sizeof records[1]));
+    catch_up_rows_done(ledger);
     assert_int_equal(message_offer_decode(support_core_last_sent(core, &replica, MESSAGE_MISSING), &lack), 0);
     assert_int_equal(lack.number, 9);
     assert_int_equal(lack.count, 1);
     assert_memory_equal(lack.ids, &records[1], sizeof records[1]);
     buffer_deinit(&body);
+}
+
+static bool serves_next_offer(void)
+{
+    if (!support_core_next(core, EFFECT_QUERY))
+        return false;
+    catch_up_row(ledger, bytes_of(records, sizeof records));
+    catch_up_rows_done(ledger);
+    return true;
+}
+
+static void peers_take_turns_and_a_silent_one_loses_its_turn(void **state)
+{
+    (void)state;
+    const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_offer_encode(&(struct message_offer){.ids = records, .count = COUNT_OF(records)}, &body);
+    assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
+    for (int i = 0; i < 3; i++)
+        assert_true(catch_up_on_offer(ledger, &second, buffer_view(&body)));
+    assert_int_equal(ledger->catch_up.count, 1);
+    assert_true(serves_next_offer());
+    catch_up_received(ledger, &second, 0); // only the peer whose turn it is can end it
+    catch_up_received(ledger, &replica, COUNT_OF(records));
+    assert_false(serves_next_offer());
+    catch_up_received(ledger, &replica, 0);
+    assert_true(serves_next_offer());
+    assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
+    catch_up_tick(ledger);
+    assert_false(serves_next_offer());
+    support_core_advance(core, CATCH_UP_TURN_MS);
+    catch_up_tick(ledger);
+    assert_true(serves_next_offer());
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)
@@ -258,6 +294,7 @@ int main(void)
         TEST(responder_lists_the_jobs_that_differ),
         TEST(record_from_departed_node_unsettles_the_job),
         TEST(only_missing_records_of_an_offer_are_requested),
+        TEST(peers_take_turns_and_a_silent_one_loses_its_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
