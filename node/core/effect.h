@@ -89,6 +89,9 @@ enum effect_query_kind {
     // Returns the newest success and the newest `limit` failures of `job` up to until_ms, either on any node
     // or only on the node `target`
     EFFECT_QUERY_LATEST,
+    // Returns the claims of `job` that may lack an outcome, in the history that EFFECT_QUERY_IDS would list.
+    // The results of their due times come before them, and the skip records after them.
+    EFFECT_QUERY_OPEN,
     EFFECT_QUERY_SPACE, // returns one row of three u64: database size, size limit and free disk space
 };
 

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
 #define RETRY_KEEP_MS (24 * 3600 * 1000LL) // maximum delay before a retry
 
 void attempts_deinit(struct attempt_table *table)
@@ -386,7 +385,7 @@ enum { CAUSE_COUNT_MAX = 2048 };
 static bool is_old(const struct attempts_row *due, int64_t before_ms, size_t causes)
 {
     bool is_kept = !hash_is_zero(&due->key.cause) && causes <= CAUSE_COUNT_MAX;
-    return due->settled_ms < before_ms - (is_kept ? CAUSE_KEEP_MS : 0);
+    return due->settled_ms < before_ms - (is_kept ? ATTEMPTS_CAUSE_KEEP_MS : 0);
 }
 
 static const struct attempts_row *find_parent(const struct attempt_table *table,

@@ -25,6 +25,8 @@ enum attempts_loss { // what ended a lost attempt, according to its result
     ATTEMPTS_LOSS_MACHINE_DIED, // the machine lost power, crashed or was reset
 };
 
+#define ATTEMPTS_CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
+
 struct attempt {
     uint32_t number;           // counts from 1
     enum ledger_status status; // LEDGER_OPEN until a result is known

@@ -8,6 +8,7 @@
 #include "node/core/core_state.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
+#include "node/core/ingest/late_claims.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/local_due_times.h"
@@ -65,6 +66,7 @@ static void write_cursors(struct core *core, struct job *job)
 
 static void maintain_job(struct core *core, struct job *job)
 {
+    late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
     settlement_tick_job(&core->ingest, job);

@@ -2,6 +2,7 @@
 
 #include "node/core/alerts/health_report.h"
 #include "node/core/core_state.h"
+#include "node/core/ingest/ledger_apply.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
@@ -23,6 +24,13 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         return;
     case QUERY_CATCH_UP:
         catch_up_row(&core->ledger, row->is.list);
+        return;
+    case QUERY_OPEN_CLAIMS:
+        ledger_apply_late(&core->ingest, row, LATE_CLAIMS_DISK);
+        return;
+    case QUERY_OUTCOMES:
+        if (row->kind != EVENT_ROW_CLAIM)
+            ledger_apply_late(&core->ingest, row, LATE_CLAIMS_DISK);
         return;
     case QUERY_TAKEOVER:
         (void)takeover_row(&core->takeovers, query, row);
@@ -56,6 +64,9 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_CATCH_UP:
         catch_up_rows_done(&core->ledger);
+        return;
+    case QUERY_OPEN_CLAIMS:
+    case QUERY_OUTCOMES:
         return;
     case QUERY_TAKEOVER:
         (void)takeover_rows_done(&core->takeovers, query);

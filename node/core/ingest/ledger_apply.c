@@ -286,15 +286,18 @@ static void correct_times(const struct ingest *ingest, struct job *job, int64_t 
         attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
 }
 
-static void apply_claim(struct ingest *ingest, struct job *job, const struct event_row *row)
+static void apply_claim(struct ingest *ingest, struct job *job, const struct event_row *row,
+                        enum late_claims_source source)
 {
     struct ledger_claim claim = row->is.claim;
     // This node's stored claims were validated when written
     bool is_own = !ingest->self->is_ready && is_self(ingest, &row->signer);
-    if ((!is_own && !is_valid_claim(job, &claim, &row->signer)) ||
-        !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
+    if (!is_own && !is_valid_claim(job, &claim, &row->signer))
         return;
-    if (ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
+    bool is_deferred = late_claims_defer(ingest, job, row, source);
+    if (!is_deferred && !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
+        return;
+    if (!is_deferred && ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER)
         owner_recheck_later(ingest->jobs, job);
     // Decide whether the claim implies that all earlier due times were handled, which is true only of the
     // owner's claims. Decide this before noting the claim's epoch, which could make its signer look like the
@@ -305,7 +308,8 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
     if (is_own || is_valid_signer(ingest, &row->signer))
         takeover_note_epoch(ingest->takeovers, job, &claim.epoch);
     claim.count = claimed_count(ingest, job, &claim, &row->signer);
-    attempts_claim(&job->attempts, &claim);
+    if (!is_deferred)
+        attempts_claim(&job->attempts, &claim);
     correct_times(ingest, job, claim.at_ms);
     if (ingest->self->is_ready && ledger_epoch_compare(&claim.epoch, &job->ownership.promised) != 0)
         return;
@@ -394,7 +398,7 @@ static void apply_cursor(struct ingest *ingest, const struct event_row *row)
                      covers_earlier(ingest, job, &row->signer, cursor->decided_ms - CLOCK_HORIZON_MS));
 }
 
-void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
+void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
     // Treat a record as our own only if it is being loaded from our disk. A peer may send back a record that
@@ -414,9 +418,14 @@ void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
     if (row->kind == EVENT_ROW_CURSOR)
         apply_cursor(ingest, row);
     else if (job && row->kind == EVENT_ROW_CLAIM)
-        apply_claim(ingest, job, row);
+        apply_claim(ingest, job, row, source);
     else if (job && row->kind == EVENT_ROW_RESULT)
         apply_result(ingest, job, row);
     else if (job && row->kind == EVENT_ROW_SKIP)
         apply_skip(ingest, job, row);
+}
+
+void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
+{
+    ledger_apply_late(ingest, row, LATE_CLAIMS_LIVE);
 }

@@ -16,6 +16,8 @@
 #ifndef NODE_CORE_INGEST_LEDGER_APPLY_H
 #define NODE_CORE_INGEST_LEDGER_APPLY_H
 
+#include "node/core/ingest/late_claims.h"
+
 #include <stdbool.h>
 
 struct event_row;
@@ -37,6 +39,8 @@ enum {
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row);
+// Like ledger_apply_row(), for a row that came by anti-entropy or was read back from the disk.
+void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source);
 // Returns true if the row covers due times that cannot have come yet. The node that wrote it had a wrong
 // clock and will withdraw the record (clock/clock_trust.h), so this node neither applies nor stores it.
 bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row);

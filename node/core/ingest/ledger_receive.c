@@ -114,7 +114,10 @@ static void apply_item(void *context, const struct event_row *row)
     batch->is_plausible |= batch->is_segment || !ledger_apply_is_from_future(batch->ingest, row);
     if (batch->is_segment)
         return;
-    ledger_apply_row(batch->ingest, row);
+    if (batch->is_catch_up)
+        ledger_apply_late(batch->ingest, row, LATE_CLAIMS_CATCH_UP);
+    else
+        ledger_apply_row(batch->ingest, row);
     replicate_for_clone(batch, row);
     if (node_id_equal(batch->from, &row->signer))
         anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer);

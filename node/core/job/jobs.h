@@ -184,6 +184,15 @@ struct job_takeover {
     bool has_few_eligible;
 };
 
+// Claims that arrived late and must be checked against the disk. Written by ingest/late_claims.c.
+struct job_late_claims {
+    int64_t since_ms;    // earliest due time of a deferred claim
+    uint64_t rank_ms;    // monotonic time before which `is_foreign` is not computed again
+    bool has_deferred;   // some claims are on disk but were left out of the attempt table
+    bool needs_outcomes; // some claims in the attempt table may have an outcome on disk
+    bool is_foreign;     // at the last check, this node was neither a replica nor the owner
+};
+
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
 struct job_events {
     // Serial number of the last processed result of the jobs that this job depends on
@@ -240,6 +249,7 @@ struct job {
     struct job_events events;
     struct job_pending_list pending;
     struct attempt_table attempts; // recent occurrences and their attempts
+    struct job_late_claims late;
 
     struct owner_state ownership;
     struct job_ranking ranking;

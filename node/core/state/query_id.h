@@ -12,6 +12,8 @@ enum query_owner {
     QUERY_PEER,
     QUERY_ANTI_ENTROPY,
     QUERY_CATCH_UP,
+    QUERY_OPEN_CLAIMS, // this and the next belong to ingest/late_claims.h
+    QUERY_OUTCOMES,
     QUERY_TAKEOVER,
     QUERY_RUN_LOG,
     QUERY_CIRCUIT_BREAKER,

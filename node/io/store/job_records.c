@@ -170,9 +170,7 @@ static int find_records(struct database *database, const struct effect_query *qu
     return outcome;
 }
 
-// Finds the oldest due time to include: the latest of `since_ms`, the end of pruned history, the due time of
-// the `limit`th newest item, and the `keep_runs`th newest due time.
-static int find_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
+int job_records_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
 {
     static const char sql[] =
         "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT last + 1 FROM pruned WHERE job = ?1 "
@@ -198,7 +196,7 @@ int job_records_ids(struct result_set *set, const struct effect_query *query)
     CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
     int64_t from_ms = 0;
-    int outcome = find_start(set->database, query, &from_ms);
+    int outcome = job_records_start(set->database, query, &from_ms);
     if (!outcome)
         outcome = find_records(set->database, query, from_ms, &records);
     add_ids(&records, 0, query->windows, &ids);
@@ -230,7 +228,7 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
     struct database *database = set->database;
     struct digests_item item = {.moment_ms = query->until_ms};
     snprintf(item.job, sizeof item.job, "%s", query->job);
-    int outcome = find_start(database, query, &item.windows.from_ms);
+    int outcome = job_records_start(database, query, &item.windows.from_ms);
     if (!outcome && !digests_find(&database->digests, &item)) {
         outcome = compute_digests(database, query, &item);
         if (!outcome)

@@ -16,6 +16,11 @@ int job_records_ids(struct result_set *set, const struct effect_query *query) WA
 // Answers EFFECT_QUERY_DIGESTS with one row that holds a digest of the job's record ids for each time window.
 int job_records_digests(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
+// Finds the oldest due time that the two queries above include: the latest of `since_ms`, the due time of the
+// `limit`th newest item, and the `keep_runs`th newest due time.
+int job_records_start(struct database *database, const struct effect_query *query,
+                      int64_t *ret_from_ms) WARN_UNUSED;
+
 // Answers EFFECT_QUERY_RECORDS. Each record is returned as the row of its first item.
 int job_records_find(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 // Answers EFFECT_QUERY_MISSING with one row: the ids that are absent or only partly stored.

@@ -68,16 +68,18 @@ static int load_meta(struct result_set *set)
 // and a result can cover several due times, so a claim is finished only when results cover all of its due
 // times.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+#define LACKS_RESULT                                                                                         \
+    "kind = 64 AND (count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) "    \
+    "AND "                                                                                                   \
+    "NOT EXISTS (SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM                \
+    ") OR count > 1 AND count > ("                                                                           \
+    "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("             \
+    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d))"
 // Selects the recent items and the claims that have no result. For an old claim without a result, also
 // selects the other runs and the tasks of its due time.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
-    "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
-    "count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) AND NOT EXISTS "
-    "(SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM
-    ") OR count > 1 AND count > ("
-    "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("
-    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d)))"
+    "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR " LACKS_RESULT ")"
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
     "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";
@@ -118,6 +120,29 @@ static int count_work(struct result_set *set, sqlite3_stmt *statement, int outco
     set->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
     return set->step_count > LOOKUP_STEP_COUNT_MAX || set->count > LOOKUP_ITEM_COUNT_MAX ? STORE_TOO_COSTLY
                                                                                          : 0;
+}
+
+// Answers EFFECT_QUERY_OPEN. A claim is left out if results cover it, or one skip record or success does.
+static int answer_open(struct result_set *set, const struct effect_query *query)
+{
+#define LONG_SKIP_OF_CLAIM                                                                                   \
+    SERIES_SAME(r, i) " AND r.last - r.first > " SERIES_LONG_MS " AND r.last >= i.first AND r.first <= "     \
+                                                                "i.last"
+#define COVERS_CLAIM " AND r.first <= i.first AND r.last >= i.last AND (r.kind = 67 OR r.status = 9))"
+    static const char sql[] =
+        "WITH found AS MATERIALIZED (SELECT * FROM item i INDEXED BY item_job WHERE job = ?1 AND last >= ?2 "
+        "AND " LACKS_RESULT " AND NOT EXISTS (SELECT 1 FROM item r WHERE " RESULT_OF_CLAIM COVERS_CLAIM
+        " AND NOT EXISTS (SELECT 1 FROM item r INDEXED BY item_long WHERE " LONG_SKIP_OF_CLAIM COVERS_CLAIM
+        ")"
+        "SELECT ledger, position, 1 FROM found UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) "
+        "FROM "
+        "found i CROSS JOIN item r INDEXED BY item_job ON r.kind <> 64 AND " RESULT_OF_CLAIM
+        " UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) FROM found i CROSS JOIN item r INDEXED "
+        "BY item_long ON r.kind <> 64 AND " LONG_SKIP_OF_CLAIM " ORDER BY 3, 1, 2";
+    int64_t from_ms = 0;
+    set->is_ordered = true;
+    int outcome = job_records_start(set->database, query, &from_ms);
+    return outcome ? outcome : gather(set, sql, SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(from_ms)));
 }
 
 static sqlite3_stmt *prepare_series(struct result_set *set, const char *sql, const struct series *series)
@@ -454,6 +479,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return job_records_missing(set, query);
     case EFFECT_QUERY_LATEST:
         return answer_results(set, query);
+    case EFFECT_QUERY_OPEN:
+        return answer_open(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c
         return 0;
     }

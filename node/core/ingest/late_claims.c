@@ -1,0 +1,168 @@
+#include "node/core/ingest/late_claims.h"
+
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/catch_up_turns.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/row_accessors.h"
+
+// --- deferring ---
+
+static void note_deferred(struct job *job, int64_t due_ms)
+{
+    job->late.since_ms = job->late.has_deferred ? MIN_OF(job->late.since_ms, due_ms) : due_ms;
+    job->late.has_deferred = true;
+}
+
+static bool has_all_due_times(const struct job *job, const struct ledger_claim *claim)
+{
+    for (uint32_t i = 0; i < claim->count; i++) {
+        const struct attempts_key key =
+            attempts_key_of(&claim->occurrence, claim->occurrence.due_ms + (int64_t)(i * claim->step_ms));
+        if (!attempts_find(&job->attempts, &key))
+            return false;
+    }
+    return true;
+}
+
+// Returns the age from which a claim is deferred, or INT64_MAX if it is needed now. A takeover reply has old
+// claims because they are open. The claim of an event or a request keeps it from starting a second run.
+static int64_t defer_after_ms(const struct job *job, const struct ledger_claim *claim,
+                              enum late_claims_source source)
+{
+    if (source == LATE_CLAIMS_LIVE && job->ownership.role == OWNER_STATE_TAKING)
+        return INT64_MAX;
+    if (!hash_is_zero(&claim->occurrence.cause))
+        return ATTEMPTS_CAUSE_KEEP_MS;
+    return source == LATE_CLAIMS_CATCH_UP ? LATE_CLAIMS_LATE_MS : LATE_CLAIMS_OLD_MS;
+}
+
+bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,
+                       enum late_claims_source source)
+{
+    const struct ledger_claim *claim = &row->is.claim;
+    int64_t wall_ms = ingest->self->wall_ms;
+    // The owner has the unfinished claims of its current epoch in the table already.
+    if (source == LATE_CLAIMS_DISK)
+        return job->ownership.role == OWNER_STATE_OWNER &&
+               ledger_epoch_compare(&claim->epoch, &job->ownership.epoch) == 0;
+    if ((source == LATE_CLAIMS_LIVE && claim->at_ms > wall_ms - LATE_CLAIMS_LATE_MS) ||
+        has_all_due_times(job, claim))
+        return false;
+    int64_t after_ms = defer_after_ms(job, claim, source);
+    if (!ingest->self->is_ready || after_ms == INT64_MAX || claim->at_ms > wall_ms - after_ms ||
+        row_last_due_ms(row) > wall_ms) {
+        job->late.needs_outcomes = true;
+        return false;
+    }
+    note_deferred(job, claim->occurrence.due_ms);
+    return true;
+}
+
+// --- asking the disk ---
+
+static void start_query(struct ingest *ingest, enum query_owner owner, struct effect_query *query)
+{
+    query->query = query_id_new(ingest->self, owner);
+    outbox_query(&ingest->self->outbox, query);
+}
+
+// Reads the results and skip records of the table's unfinished occurrences, with one query for each range
+// of consecutive due times.
+static void read_outcomes(struct ingest *ingest, struct job *job)
+{
+    struct effect_query range = {.kind = EFFECT_QUERY_DUE, .job = job->name};
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        bool is_open = takeover_is_unsettled(ingest->takeovers, job, due);
+        if (!hash_is_zero(&due->key.cause)) {
+            struct effect_query query = {
+                .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = due->key.cause};
+            if (is_open && !(i && hash_equal(&due[-1].key.cause, &due->key.cause)))
+                start_query(ingest, QUERY_OUTCOMES, &query);
+        } else if (is_open) {
+            range.since_ms = range.since_ms ? range.since_ms : due->key.due_ms;
+            range.until_ms = due->key.due_ms;
+        } else if (range.since_ms) {
+            start_query(ingest, QUERY_OUTCOMES, &range);
+            range.since_ms = 0;
+        }
+    }
+    if (range.since_ms)
+        start_query(ingest, QUERY_OUTCOMES, &range);
+    job->late.needs_outcomes = false;
+}
+
+// Reads the deferred claims that are really open. The search is limited to the history that replicas compare:
+// the outcomes of older claims may have been pruned.
+static void read_deferred(struct ingest *ingest, struct job *job)
+{
+    struct effect_query query = anti_entropy_query(ingest->ledger, EFFECT_QUERY_OPEN, job->name, 0, 0);
+    query.since_ms = MAX_OF(query.since_ms, job->late.since_ms);
+    start_query(ingest, QUERY_OPEN_CLAIMS, &query);
+    job->late.has_deferred = false;
+}
+
+// --- jobs that this node does not store ---
+
+// Returns true for an old claim without an outcome that this node is not carrying out itself.
+static bool is_stale(const struct ingest *ingest, const struct job *job, const struct attempts_row *due)
+{
+    int64_t before_ms = ingest->self->wall_ms - LATE_CLAIMS_FOREIGN_MS;
+    if (due->status != LEDGER_OPEN || !due->attempt_count || due->key.due_ms > before_ms)
+        return false;
+    if (!hash_is_zero(&due->key.cause) && due->attempts[0].claimed_ms > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
+        return false;
+    return !takeover_is_running_here(ingest->takeovers, due) && !attempts_find_assigned(due) &&
+           !schedule_is_waiting(job, &due->key);
+}
+
+static bool has_stale(const struct ingest *ingest, const struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (is_stale(ingest, job, &job->attempts.items[i]))
+            return true;
+    return false;
+}
+
+static void defer_stale(struct ingest *ingest, struct job *job)
+{
+    for (size_t i = job->attempts.count; i-- > 0;) {
+        const struct attempts_key key = job->attempts.items[i].key;
+        if (!is_stale(ingest, job, &job->attempts.items[i]))
+            continue;
+        note_deferred(job, key.due_ms);
+        attempts_remove(&job->attempts, &key);
+    }
+}
+
+void late_claims_tick(struct ingest *ingest, struct job *job)
+{
+    if (job->row && job->late.needs_outcomes)
+        read_outcomes(ingest, job);
+    if (!job->row || ingest->self->now_ms < job->late.rank_ms || catch_up_is_running(ingest->ledger) ||
+        (!job->late.has_deferred && !has_stale(ingest, job)))
+        return;
+    bool is_foreign = !job->spec.is_per_node && job->ownership.role == OWNER_STATE_NONE &&
+                      !owner_is_replica(ingest->jobs, job);
+    // After a change, wait for one interval, in which anti-entropy moves the history to the new replicas.
+    bool has_changed = is_foreign != job->late.is_foreign;
+    job->late.is_foreign = is_foreign;
+    if (has_changed || is_foreign || !job->late.has_deferred)
+        job->late.rank_ms = ingest->self->now_ms + LATE_CLAIMS_RANK_MS;
+    if (has_changed)
+        return;
+    if (is_foreign)
+        defer_stale(ingest, job);
+    else if (job->late.has_deferred)
+        read_deferred(ingest, job);
+}
