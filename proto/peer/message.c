@@ -333,7 +333,7 @@ void message_relay_encode(const struct message_relay *in, struct buffer *out)
 // ---- takeovers ----
 
 enum {
-    TAKEOVER_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1,
+    TAKEOVER_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1 + 4 + 4,
     PROMISE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4 + 8 + 8 + 4,
     OPEN_SIZE = 8 + 2 + 8 + 8,
     CURSOR_SIZE = 8 + 2 + 8 + 1,
@@ -353,6 +353,11 @@ static void takeover_job(struct wire *wire, struct arena *arena, void *item)
         WIRE_NUMBER(wire, job->open[i].first_ms, 8);
         WIRE_NUMBER(wire, job->open[i].last_ms, 8);
     }
+    blob(wire, &job->open_causes);
+    blob(wire, &job->finished);
+    wire_check(wire, job->open_causes.size % HASH_SIZE == 0 &&
+                         job->open_causes.size / HASH_SIZE <= MESSAGE_OPEN_CAUSE_MAX);
+    wire_check(wire, job->finished.size % 8 == 0 && job->finished.size / 8 <= MESSAGE_FINISHED_MAX);
 }
 
 int message_takeover_decode(struct bytes body, struct arena *arena, struct message_takeover *ret)

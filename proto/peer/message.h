@@ -89,6 +89,8 @@ enum {
     MESSAGE_LIST_MAX = 1024,
     MESSAGE_OFFLINE_MAX = 16,
     MESSAGE_RANGE_MAX = 16,
+    MESSAGE_OPEN_CAUSE_MAX = 256,
+    MESSAGE_FINISHED_MAX = 2048,
 };
 
 struct message_list { // ids or envelopes
@@ -223,6 +225,11 @@ struct message_takeover_job {
     int64_t decided_ms;
     size_t open_count;
     struct message_range open[MESSAGE_RANGE_MAX]; // due times whose outcome the sender does not know
+    // Runs that were started by an event or a request have no due time. `open_causes` has the causes
+    // (HASH_SIZE bytes each) of those whose outcome the sender does not know, and `finished` has a tag (8
+    // bytes) for each recent one whose outcome it knows (node/core/ownership/takeover_events.c). Views into
+    // the body.
+    struct bytes open_causes, finished;
 };
 
 struct message_takeover {

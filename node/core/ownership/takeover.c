@@ -74,6 +74,7 @@ static struct message_takeover_job build_request(const struct takeovers *takeove
     for (size_t i = 0; i < job->trigger_count; i++)
         request.decided_ms = MIN_OF(request.decided_ms, job->triggers[i].cursor.decided_ms);
     request.open_count = takeover_find_open(takeovers, job, request.open);
+    takeover_events_list(takeovers, job, &request);
     return request;
 }
 
@@ -399,6 +400,8 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
     }
     assert(count > 0);
     send_requests(takeovers, to, items, count);
+    for (size_t i = 0; i < count; i++)
+        takeover_events_free(&items[i]);
     struct link *link = links_find_node(takeovers->net, to);
     if (!link)
         return;

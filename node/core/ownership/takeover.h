@@ -16,10 +16,11 @@
 //
 // TAKEOVER states up to what time the candidate knows the due times to be handled, and which of them are
 // "open": claimed, but without a final outcome. The reply carries all records of the due times that either
-// node considers open, and of unexpired run requests. The previous owner (or every node, if that owner is
-// dead) adds the finished runs after that time, as far as they fit. Older history follows through
-// replication/anti_entropy.h. One message covers many jobs, so a membership change costs few messages, and a
-// record covering many jobs is sent once.
+// node considers open, of unexpired run requests, and of recent events that the candidate does not list. The
+// previous owner (or every node, if that owner is dead) adds the last minute of finished runs that the
+// candidate lacks. Older history follows through replication/anti_entropy.h, so the size of a reply does not
+// depend on it. One message covers many jobs, so a membership change costs few messages, and a record
+// covering many jobs is sent once.
 //
 // A reply may reveal an open due time whose result is known only to another node, which was offline at the
 // time or was not asked about it. In that case the takeover is repeated with all open due times listed. Open
@@ -82,6 +83,10 @@ enum {
     TAKEOVER_HISTORY_SIZE_MAX = 1024 * 1024,
     // Max bytes of records per reply; jobs that do not fit are requested again
     TAKEOVER_ANSWER_SIZE_MAX = 2 * 1024 * 1024,
+    // A reply is taken to be under way for as long as its records need at this rate, but no longer than the
+    // maximum. A repeated request is not answered again in that time.
+    TAKEOVER_TRANSIT_BYTES_PER_MS = 16,
+    TAKEOVER_TRANSIT_MS_MAX = 10 * 1000,
     TAKEOVER_LEAP_MAX = 1 << 24,
     TAKEOVER_CLAIM_LEAP_MAX = 1 << 10, // how far a claim may raise the highest known epoch
     TAKEOVER_EARLY_MS = 10 * 1000,
@@ -104,16 +109,18 @@ struct takeover_item { // one job in a reply
 
 struct takeover_query { // a disk query that fetches records for this node's reply to a takeover request
     size_t item;
-    bool is_history; // the query reads finished runs, which may be left out of the reply
+    bool is_history;  // the query reads finished runs, which may be left out of the reply
+    bool is_by_cause; // the query also returns the runs of other jobs that have the same cause
 };
 
 struct takeover_record {   // a record to include in a reply
     struct tree_node node; // keyed by id; must be the first member
     struct hash id;
+    bool is_claim;
     struct buffer envelope; // owned
 };
 
-// This node's reply to one TAKEOVER message, kept until its disk reads and writes have completed
+// This node's reply to one TAKEOVER message, kept until it has had time to arrive
 struct takeover_answer {
     struct node_id to;
     struct takeover_item *items; // owned
@@ -127,6 +134,9 @@ struct takeover_answer {
     // Id of the disk write that stores the epochs acknowledged in this reply. The reply is sent only after
     // that write.
     uint64_t ticket;
+    // Once the reply is sent: the id of the link that carries it, and the monotonic time by which it should
+    // have arrived. Both are 0 before.
+    uint64_t link, arrival_ms;
 };
 
 // The highest epoch that this node acknowledged for a job, read from disk and kept here until the job appears
@@ -235,7 +245,7 @@ void takeover_answer_waiting(struct takeovers *takeovers, bool all);
 // Starts a reply to node `to` for jobs whose epochs this node has just promised. Takes ownership of `items`.
 void takeover_start_reply(struct takeovers *takeovers, const struct node_id *to, struct takeover_item *items,
                           size_t count);
-// Returns true if a reply to this request from node `to` is being prepared.
+// Returns true if a reply to this request from node `to` is being prepared or is under way.
 bool takeover_is_being_answered(const struct takeovers *takeovers, const struct node_id *to,
                                 const struct message_takeover_job *request);
 // Builds a job's entry in a reply. `promised` is the highest epoch that this node has used or acknowledged.
@@ -254,11 +264,21 @@ void takeover_settled(struct takeovers *takeovers);
 void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer);
 // Sends the collected records to the candidate. Returns false if not all could be sent.
 bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer);
-void takeover_records_free(struct takeover_answer *answer);
+void takeover_records_free(struct takeover_answer *answer); // may be called more than once
 // These two functions receive the rows, and the end, of a disk query made for a takeover reply. Both return
 // false if the query does not belong to this module.
 bool takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
 bool takeover_rows_done(struct takeovers *takeovers, uint64_t query);
+
+// --- runs without a due time (takeover_events.c) ---
+
+// Fills in `open_causes` and `finished` of a request. Free them with takeover_events_free().
+void takeover_events_list(const struct takeovers *takeovers, const struct job *job,
+                          struct message_takeover_job *request);
+void takeover_events_free(struct message_takeover_job *request);
+// Fills the empty buffer `out` with the causes (struct hash) whose records the reply to `request` must carry.
+void takeover_events_select(const struct takeovers *takeovers, const struct job *job,
+                            const struct message_takeover_job *request, struct buffer *out);
 
 // --- promises (takeover_saved_state.c) ---
 

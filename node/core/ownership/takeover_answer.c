@@ -34,16 +34,24 @@ void takeovers_deinit(struct takeovers *takeovers)
     *takeovers = (struct takeovers){0};
 }
 
+// Returns true if the reply was sent and may still be on its way. It is lost if its link is no longer in use.
+static bool is_under_way(const struct takeovers *takeovers, const struct takeover_answer *answer)
+{
+    const struct link *link = links_find_node(takeovers->net, &answer->to);
+    return takeovers->self->now_ms < answer->arrival_ms && link && link->id == answer->link;
+}
+
 bool takeover_is_being_answered(const struct takeovers *takeovers, const struct node_id *to,
                                 const struct message_takeover_job *request)
 {
     for (size_t i = 0; i < takeovers->count; i++) {
         const struct takeover_answer *answer = takeovers->answers[i];
-        if (!node_id_equal(&answer->to, to))
+        if (!node_id_equal(&answer->to, to) || (answer->arrival_ms && !is_under_way(takeovers, answer)))
             continue;
         for (size_t k = 0; k < answer->item_count; k++) {
             const struct takeover_item *item = &answer->items[k];
-            if (item->request.incarnation == request->incarnation &&
+            if (!(answer->arrival_ms && item->is_omitted) &&
+                item->request.incarnation == request->incarnation &&
                 item->request.epoch_number == request->epoch_number &&
                 strcmp(item->request.job, request->job) == 0)
                 return true;
@@ -208,14 +216,29 @@ static bool is_promised(const struct takeovers *takeovers, const struct takeover
            takeovers->self->storage == EVENT_STORAGE_FAILED;
 }
 
+// Keeps a sent reply, without its records, for as long as they may take to arrive. The candidate repeats its
+// request every second, and answering each repeat of a large reply would only delay the first one further.
+static void mark_sent(struct takeovers *takeovers, struct takeover_answer *answer)
+{
+    const struct link *link = links_find_node(takeovers->net, &answer->to);
+    uint64_t transit_ms =
+        MIN_OF(answer->records_size / TAKEOVER_TRANSIT_BYTES_PER_MS, (size_t)TAKEOVER_TRANSIT_MS_MAX);
+    answer->link = link && transit_ms >= TAKEOVER_RESEND_MS / 2 ? link->id : 0;
+    answer->arrival_ms = takeovers->self->now_ms + transit_ms + 1;
+    takeover_records_free(answer);
+}
+
 void takeover_settled(struct takeovers *takeovers)
 {
     for (size_t i = takeovers->count; i-- > 0;) {
         struct takeover_answer *answer = takeovers->answers[i];
-        if (answer->unfinished || !is_promised(takeovers, answer))
+        if (!answer->arrival_ms && !answer->unfinished && is_promised(takeovers, answer)) {
+            send_reply(takeovers, answer);
+            mark_sent(takeovers, answer);
+        }
+        if (!answer->arrival_ms || is_under_way(takeovers, answer))
             continue;
         takeovers->answers[i] = takeovers->answers[--takeovers->count];
-        send_reply(takeovers, answer);
         answer_free(answer);
     }
 }

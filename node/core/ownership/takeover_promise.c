@@ -61,7 +61,14 @@ static void defer_request(struct takeovers *takeovers, const struct takeover_wai
         peer_count += node_id_equal(&takeovers->waiting[i].from, &waiting->from);
     if (peer_count == TAKEOVER_WAITING_PEER_MAX)
         return;
-    *APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity) = *waiting;
+    // The request's lists point into the message. Without `finished` the reply is merely larger, but it must
+    // cover the open causes, so a request that has any waits for its resend.
+    if (waiting->request.open_causes.size)
+        return;
+    struct takeover_waiting *kept =
+        APPEND(takeovers->waiting, takeovers->waiting_count, takeovers->waiting_capacity);
+    *kept = *waiting;
+    kept->request.open_causes = kept->request.finished = (struct bytes){0};
 }
 
 // Returns true if the takeover request is for a job, or a newer incarnation of one, that is not in our job

@@ -37,6 +37,8 @@ void takeover_records_free(struct takeover_answer *answer)
         free(record);
     }
     free(answer->queries);
+    answer->queries = NULL;
+    answer->query_count = answer->query_capacity = 0;
 }
 
 // --- collecting records for a reply ---
@@ -74,31 +76,28 @@ static bool is_within(const struct message_range *inner, const struct message_ra
     return false;
 }
 
-enum { CAUSE_QUERIES_MAX = 256 };
+static void query_cause(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
+                        const struct hash *cause)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = *cause};
+    start_query(takeovers, answer, &query, &(struct takeover_query){.item = item, .is_by_cause = true});
+}
 
 static void query_open(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                        const struct job *job)
 {
     const struct message_takeover_job *request = &answer->items[index].request;
     struct message_range open[MESSAGE_RANGE_MAX];
-    size_t count = takeover_find_open(takeovers, job, open), cause_count = 0;
+    size_t count = takeover_find_open(takeovers, job, open);
+    CLEANUP(buffer_deinit) struct buffer causes = {0};
     for (size_t i = 0; i < count; i++)
         query_range(takeovers, answer, index, &open[i]);
     for (size_t i = 0; i < request->open_count; i++)
         if (!is_within(&request->open[i], open, count))
             query_range(takeovers, answer, index, &request->open[i]);
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = due->key.cause};
-        // Occurrences triggered by events are included even if they have finished, so that the new owner does
-        // not run them again.
-        bool is_needed = takeover_is_unsettled(takeovers, job, due) || attempts_is_event(&due->key);
-        const struct attempts_key fanout = attempts_parent_of(&due->key);
-        if (jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout))
-            continue; // the query for the task's parent run also returns the task
-        if (!hash_is_zero(&due->key.cause) && is_needed && cause_count++ < CAUSE_QUERIES_MAX)
-            start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
-    }
+    takeover_events_select(takeovers, job, request, &causes);
+    for (size_t at = 0; at < causes.size; at += HASH_SIZE)
+        query_cause(takeovers, answer, index, (const struct hash *)(causes.data + at));
 }
 
 // Returns true if this node should include the records of finished runs in its reply to a takeover request.
@@ -110,26 +109,39 @@ static bool sends_history(const struct takeovers *takeovers, const struct node_i
            fleet_is_offline(takeovers->fleet, previous);
 }
 
+// Reads the finished runs that the cursors in the reply do not account for: those after a cursor, and those
+// that lie in the future for a candidate whose clock is behind.
 static void query_history(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                           const struct job *job)
 {
     const struct takeover_item *item = &answer->items[index];
     struct effect_query query = {.kind = EFFECT_QUERY_DUE};
-    int64_t decided_ms = INT64_MIN;
-    for (size_t i = 0; i < job->trigger_count; i++)
-        decided_ms = MAX_OF(decided_ms, job->triggers[i].cursor.decided_ms);
-    if (decided_ms <= item->request.decided_ms || !sends_history(takeovers, &item->previous_owner))
+    int64_t wall_ms = takeovers->self->wall_ms, newest_ms = INT64_MIN, oldest_ms = wall_ms;
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        newest_ms = MAX_OF(newest_ms, job->triggers[i].cursor.decided_ms);
+        if (job->triggers[i].compiled || job->triggers[i].end_period_ms)
+            oldest_ms = MIN_OF(oldest_ms, job->triggers[i].cursor.decided_ms);
+    }
+    if (newest_ms <= item->request.decided_ms || !sends_history(takeovers, &item->previous_owner))
         return;
-    query.since_ms = MAX_OF(item->request.decided_ms + 1, takeovers->self->wall_ms - TAKEOVER_HISTORY_MS);
+    query.since_ms = MAX_OF(MIN_OF(oldest_ms, wall_ms - CLOCK_HORIZON_MS), wall_ms - TAKEOVER_HISTORY_MS);
+    query.since_ms = MAX_OF(query.since_ms, item->request.decided_ms + 1);
     start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
 }
 
-// Reads the job's most recent outcomes from disk, however old, for this node's reply to a takeover request.
-// The new owner needs them to count consecutive failures for the circuit breaker.
-static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
+// Reads the job's last success and the outcomes since then, however old. The new owner needs them to count
+// consecutive failures for the circuit breaker.
+static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
+                          const struct breaker *breaker)
 {
-    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX};
-    start_query(takeovers, answer, &query, &(struct takeover_query){.item = index});
+    struct effect_query success = {.kind = EFFECT_QUERY_LATEST, .limit = 1};
+    struct effect_query later = {
+        .kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX, .since_ms = breaker->cleared_ms};
+    // A run that failed after the last success may have been due before it.
+    for (size_t i = 0; i < breaker->count; i++)
+        later.since_ms = MIN_OF(later.since_ms, breaker->failures[i].key.due_ms);
+    start_query(takeovers, answer, &success, &(struct takeover_query){.item = index});
+    start_query(takeovers, answer, &later, &(struct takeover_query){.item = index});
 }
 
 // Reads from disk the outcomes of the job's unexpired run requests, for this node's reply to a takeover
@@ -138,12 +150,11 @@ static void query_requests(struct takeovers *takeovers, struct takeover_answer *
 {
     for (const struct table_run_request *row = NULL;
          (row = table_next_run_request(&takeovers->self->table, row));) {
-        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = row->record->id.hash};
         char name[NAME_JOB_SIZE];
         name_join_job(row->body.namespace_name, row->body.name, name);
         for (size_t i = 0; row->body.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
             if (strcmp(answer->items[i].request.job, name) == 0)
-                start_query(takeovers, answer, &query, &(struct takeover_query){.item = i});
+                query_cause(takeovers, answer, i, &row->record->id.hash);
     }
 }
 
@@ -162,9 +173,11 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
             continue;
         query_open(takeovers, answer, i, job);
         if (job->breaker)
-            query_breaker(takeovers, answer, i);
+            query_breaker(takeovers, answer, i, job->breaker);
         query_history(takeovers, answer, i, job);
     }
+    for (size_t i = 0; i < answer->item_count; i++) // these lists point into the request message
+        answer->items[i].request.open_causes = answer->items[i].request.finished = (struct bytes){0};
 }
 
 // --- query results ---
@@ -200,6 +213,7 @@ static void add_record(struct takeover_answer *answer, const struct event_row *r
 {
     struct takeover_record *record = base_alloc(1, sizeof *record);
     record->id = row->record;
+    record->is_claim = row->kind == EVENT_ROW_CLAIM;
     buffer_add(&record->envelope, row->envelope.data, row->envelope.size);
     tree_add(&answer->records, &record->node, &record->id);
     answer->records_size += row->envelope.size;
@@ -230,6 +244,8 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
         return false;
     size_t size = row->envelope.size;
     assert(answer->unfinished > 0);
+    if (query.is_by_cause && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
+        return true;
     // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are
     // still sent, since its disk may have lost them.
     bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
@@ -248,9 +264,12 @@ bool takeover_records_send(struct takeovers *takeovers, const struct takeover_an
 {
     size_t count = 0;
     AUTO_FREE struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
-    for (const struct takeover_record *record = tree_find_first(&answer->records); record;
-         record = tree_find_after(&answer->records, &record->id))
-        envelopes[count++] = buffer_view(&record->envelope);
+    // Claims go first, because a skip record closes only the due times that the candidate has heard of.
+    for (int pass = 0; pass < 2; pass++)
+        for (const struct takeover_record *record = tree_find_first(&answer->records); record;
+             record = tree_find_after(&answer->records, &record->id))
+            if (record->is_claim == (pass == 0))
+                envelopes[count++] = buffer_view(&record->envelope);
     return replication_send(takeovers->ledger, &answer->to, envelopes, count);
 }
 

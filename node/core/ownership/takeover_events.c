@@ -1,0 +1,121 @@
+// takeover_events.c - selects the runs without a due time that a takeover must exchange.
+//
+// No cursor says which events and upstream results have been handled, so a new owner needs the finished runs
+// of those that could still fire a trigger. The candidate lists a short tag for each such run that it knows,
+// and the replying node sends only the others. Between replicas that is usually none.
+#include "node/core/ownership/takeover.h"
+
+#include "crdt/event_set.h"
+#include "node/core/job/jobs.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/attempts_and_outcomes.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { TAG_SIZE = 8 };
+
+// Returns true if the finished run still matters to the owner: its cause could fire the trigger again, or it
+// counts towards an hourly limit.
+static bool is_recent_event(const struct takeovers *takeovers, const struct job *job,
+                            const struct attempts_row *due)
+{
+    if (!attempts_is_event(&due->key) || !job->row)
+        return false;
+    int64_t window_ms = MAX_OF(misfire_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
+    return due->settled_ms > takeovers->self->wall_ms - window_ms - CLOCK_HORIZON_MS ||
+           event_set_find(&takeovers->self->events, &due->key.cause);
+}
+
+// Returns true for a task whose fan-out run is in the table. That run stands for its tasks.
+static bool has_parent(const struct job *job, const struct attempts_row *due)
+{
+    const struct attempts_key fanout = attempts_parent_of(&due->key);
+    return jobs_is_task(job, &due->key.target) && attempts_find(&job->attempts, &fanout);
+}
+
+// Identifies a finished run and its outcome. A collision withholds a record, which a member could do anyway.
+static void tag_of(const struct attempts_row *due, uint8_t out[TAG_SIZE])
+{
+    uint64_t tag = bytes_load(due->key.cause.b, TAG_SIZE) ^ bytes_load(due->key.target.b, TAG_SIZE) ^
+                   due->key.schedule_version << 24;
+    bytes_store(tag ^ (uint64_t)due->key.trigger << 8 ^ due->status, out, TAG_SIZE);
+}
+
+static int compare_tags(const void *a, const void *b)
+{
+    return memcmp(a, b, TAG_SIZE);
+}
+
+static int compare_causes(const void *a, const void *b)
+{
+    return memcmp(a, b, HASH_SIZE);
+}
+
+// Sorts a list of causes and drops the repeated ones.
+static void sort_causes(struct buffer *list)
+{
+    struct hash *causes = (struct hash *)list->data;
+    size_t count = list->size / HASH_SIZE, kept = 0;
+    if (count)
+        qsort(causes, count, HASH_SIZE, compare_causes);
+    for (size_t i = 0; i < count; i++)
+        if (!kept || !hash_equal(&causes[i], &causes[kept - 1]))
+            causes[kept++] = causes[i];
+    list->size = kept * HASH_SIZE;
+}
+
+void takeover_events_list(const struct takeovers *takeovers, const struct job *job,
+                          struct message_takeover_job *request)
+{
+    struct buffer open = {0}, finished = {0};
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        uint8_t tag[TAG_SIZE];
+        if (hash_is_zero(&due->key.cause) || has_parent(job, due))
+            continue;
+        if (takeover_is_unsettled(takeovers, job, due)) {
+            buffer_add(&open, due->key.cause.b, HASH_SIZE);
+        } else if (is_recent_event(takeovers, job, due) && finished.size / TAG_SIZE < MESSAGE_FINISHED_MAX) {
+            tag_of(due, tag);
+            buffer_add(&finished, tag, TAG_SIZE);
+        }
+    }
+    sort_causes(&open);
+    if (finished.size)
+        qsort(finished.data, finished.size / TAG_SIZE, TAG_SIZE, compare_tags);
+    request->open_causes = bytes_of(open.data, MIN_OF(open.size, (size_t)MESSAGE_OPEN_CAUSE_MAX * HASH_SIZE));
+    request->finished = buffer_view(&finished);
+}
+
+void takeover_events_free(struct message_takeover_job *request)
+{
+    free((void *)(uintptr_t)request->open_causes.data);
+    free((void *)(uintptr_t)request->finished.data);
+    request->open_causes = request->finished = (struct bytes){0};
+}
+
+static bool is_listed(const struct message_takeover_job *request, const struct attempts_row *due)
+{
+    uint8_t tag[TAG_SIZE];
+    tag_of(due, tag);
+    return request->finished.size &&
+           bsearch(tag, request->finished.data, request->finished.size / TAG_SIZE, TAG_SIZE, compare_tags);
+}
+
+void takeover_events_select(const struct takeovers *takeovers, const struct job *job,
+                            const struct message_takeover_job *request, struct buffer *out)
+{
+    buffer_add(out, request->open_causes.data, request->open_causes.size);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (hash_is_zero(&due->key.cause) || has_parent(job, due))
+            continue;
+        if (takeover_is_unsettled(takeovers, job, due) ||
+            (is_recent_event(takeovers, job, due) && !is_listed(request, due)))
+            buffer_add(out, due->key.cause.b, HASH_SIZE);
+    }
+    sort_causes(out);
+}
