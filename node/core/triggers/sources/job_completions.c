@@ -2,6 +2,8 @@
 
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -240,22 +242,50 @@ static void add_holders_of(struct trigger_sources *sources, const struct job *jo
             add_holder(holders, &node->id);
 }
 
-void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
+// Lists the nodes that must receive the record because a job that depends on one of its items is theirs.
+static struct holders find_holders(struct trigger_sources *sources, const struct hash *record)
 {
     const struct completions *store = &sources->completions;
     struct holders holders = {0};
-    for (size_t i = 0; i < store->downstream_count; i++) {
-        bool is_awaited = false;
-        for (size_t k = store->count; !is_awaited && k-- > 0;) {
-            const struct completions_item *item = store->items[k];
-            const char *of = item->occurrence.job;
-            is_awaited = hash_equal(&item->record, record) &&
-                         is_wanted(&store->downstreams[i], of, is_hook(sources, of), item->result.status);
-        }
-        if (is_awaited)
+    AUTO_FREE bool *is_added = base_alloc(store->downstream_count + 1, sizeof *is_added);
+    for (size_t k = 0; k < store->count; k++) {
+        const struct completions_item *item = store->items[k];
+        const char *of = item->occurrence.job;
+        for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
+            if (is_added[i] ||
+                !is_wanted(&store->downstreams[i], of, is_hook(sources, of), item->result.status))
+                continue;
+            is_added[i] = true;
             add_holders_of(sources, store->downstreams[i].job, &holders);
+        }
     }
-    if (holders.count)
+    return holders;
+}
+
+// Returns a value that changes when one of the nodes is replaced or restarts.
+static uint64_t fingerprint_of(const struct trigger_sources *sources, const struct holders *holders)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct members_node *member = gossip_find(sources->fleet->gossip, &holders->ids[i]);
+        sum += (bytes_load(holders->ids[i].b, 8) | 1) * (1 + (member ? member->generation : 0));
+    }
+    return sum;
+}
+
+void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
+{
+    const struct completions *store = &sources->completions;
+    struct holders holders = find_holders(sources, record);
+    uint64_t fingerprint = fingerprint_of(sources, &holders);
+    bool is_new = false;
+    for (size_t i = 0; holders.count && i < store->count; i++) {
+        if (!hash_equal(&store->items[i]->record, record))
+            continue;
+        is_new |= store->items[i]->offered != fingerprint;
+        store->items[i]->offered = fingerprint;
+    }
+    if (is_new)
         replication_record_at(sources->ledger, record, envelope, holders.ids, holders.count);
     free(holders.ids);
 }
@@ -263,13 +293,21 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 void completions_offer_again(struct trigger_sources *sources, const struct job *job)
 {
     const struct completions *store = &sources->completions;
+    size_t left[LEDGER_OK + 1] = {0};
     completions_refresh(sources);
-    for (size_t i = 0; i < store->count; i++) {
-        const struct completions_item *item = store->items[i];
-        bool is_recent = item->result.ended_ms > sources->self->wall_ms - COMPLETIONS_WINDOW_MS;
-        bool is_same = i > 0 && hash_equal(&store->items[i - 1]->record, &item->record);
-        if (is_recent && !is_same && strcmp(item->occurrence.job, job->name) == 0)
-            completions_offer(sources, &item->record, buffer_view(&item->envelope));
+    for (size_t pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < store->count; i++) {
+            const struct completions_item *item = store->items[i];
+            if (item->result.ended_ms <= sources->self->wall_ms - COMPLETIONS_WINDOW_MS ||
+                strcmp(item->occurrence.job, job->name) != 0)
+                continue;
+            // The first pass counts. The second offers the newest results of each outcome: as many as may
+            // start a run in an hour, and one more, which is recorded as skipped.
+            if (pass == 0)
+                left[item->result.status]++;
+            else if (--left[item->result.status] <= COMPLETIONS_PER_HOUR)
+                completions_offer(sources, &item->record, buffer_view(&item->envelope));
+        }
     }
 }
 

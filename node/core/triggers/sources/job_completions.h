@@ -49,6 +49,7 @@ struct completions_item {
     struct buffer envelope; // owned
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
     uint64_t serial;        // sequence number in order of arrival
+    uint64_t offered;       // fingerprint of the processes that this node last offered the record to
 };
 
 struct completions_downstream { // one `after` trigger of a downstream job
@@ -87,7 +88,7 @@ void completions_deinit(struct completions *store);
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
 // Offers a result or skip record written by this node to the owners and replicas of the jobs that depend on
-// it.
+// it. Does nothing if this node has already offered it to the same processes.
 void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
