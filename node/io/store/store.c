@@ -35,6 +35,8 @@ struct store {
     struct request_list writes, queries; // owned
     bool closing;
 
+    struct request_list
+        scans; // owned; queries that read a job's whole history; used only by the store thread
     // Number of times that memory was released since the last activity; used only by the store thread
     size_t trim_count;
 };
@@ -231,16 +233,36 @@ static void trim_memory(struct store *store)
 static bool wait_for_work(struct store *store, struct request_list *writes, struct request_list *queries)
 {
     uv_mutex_lock(&store->lock);
-    while (!store->closing && !store->writes.first && !store->queries.first &&
+    while (!store->closing && !store->writes.first && !store->queries.first && !store->scans.first &&
            !commit_has_tasks(&store->commit)) {
         if (uv_cond_timedwait(&store->has_work, &store->lock, idle_timeout_ns(store)) == UV_ETIMEDOUT)
             break;
     }
     request_move(&store->writes, writes);
     request_move(&store->queries, queries);
-    bool keep_running = !store->closing || writes->first || queries->first;
+    bool keep_running = !store->closing || writes->first || queries->first || store->scans.first;
     uv_mutex_unlock(&store->lock);
     return keep_running;
+}
+
+// Answers the new queries, and one of those that scan a job's history for anti-entropy. These come in dozens
+// and take up to tens of milliseconds each, and the writes and queries of a takeover must not wait for them
+// all.
+static void answer_queries(struct store *store, struct request_list *queries)
+{
+    struct request *request;
+    while ((request = request_pop(queries))) {
+        if (request->query.kind == EFFECT_QUERY_DIGESTS || request->query.kind == EFFECT_QUERY_IDS) {
+            request_add(&store->scans, request);
+            continue;
+        }
+        answer(store, &request->query);
+        request_free(request);
+    }
+    if ((request = request_pop(&store->scans))) {
+        answer(store, &request->query);
+        request_free(request);
+    }
 }
 
 static void run(void *context)
@@ -250,18 +272,15 @@ static void run(void *context)
     commit_start(&store->commit);
     answer(store, NULL);
     while (wait_for_work(store, &writes, &queries)) {
-        bool is_busy = writes.first || queries.first || commit_has_tasks(&store->commit);
+        bool is_busy =
+            writes.first || queries.first || store->scans.first || commit_has_tasks(&store->commit);
         if (is_busy)
             store->trim_count = 0;
         if (writes.first)
             commit_batch(&store->commit, &writes);
         else
             commit_retry(&store->commit);
-        struct request *request;
-        while ((request = request_pop(&queries))) {
-            answer(store, &request->query);
-            request_free(request);
-        }
+        answer_queries(store, &queries);
         commit_sweep(&store->commit);
         commit_retain(&store->commit);
         if (!is_busy)
