@@ -13,6 +13,7 @@ foreach(source ${scenarios})
     katydid_test(sim.${name} NICE PROGRAM scenario_${name})
 endforeach()
 target_link_options(scenario_repair PRIVATE LINKER:--wrap=links_send) # counts the messages sent
+target_link_options(scenario_catch_up PRIVATE LINKER:--wrap=links_send LINKER:--wrap=envelope_verify)
 
 # Fast stand-ins for cryptography and compression, for simulations that would spend minutes on signatures.
 set(wrap crypto_generichash_init crypto_generichash_update crypto_generichash_final
@@ -27,7 +28,7 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
-foreach(name evidence sparse_networks unanswered many paths metrics metric_labels alerts reasons)
+foreach(name catch_up evidence sparse_networks unanswered many paths metrics metric_labels alerts reasons)
     target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
 endforeach()
 

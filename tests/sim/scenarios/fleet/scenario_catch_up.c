@@ -1,0 +1,270 @@
+// scenario_catch_up.c - history must not slow failover: the cost of a replica's catch-up, and of a takeover
+// in a fleet with a long and troubled past. All costs are counts, so they do not depend on the machine.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "node/core/ingest/ledger_apply.h"
+#include "node/core/job/jobs.h"
+#include "node/core/transport/links.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <string.h>
+
+struct cost {
+    uint64_t verified;      // signature checks of ledger records
+    uint64_t bytes;         // sent over all links
+    uint64_t takeovers;     // (job, peer) pairs in takeover requests
+    uint64_t largest_burst; // most bytes that one node sent within one millisecond
+};
+
+static struct cost cost;
+
+// These wrappers count the cost; see CMakeLists.txt.
+bool __real_links_send(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes body);
+bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes body);
+int __real_envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
+                           const struct public_key *key, struct record_id *ret_id);
+int __wrap_envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
+                           const struct public_key *key, struct record_id *ret_id);
+
+bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
+{
+    static uint64_t burst_ms, burst;
+    burst = body.size + (burst_ms == net->self->now_ms ? burst : 0);
+    burst_ms = net->self->now_ms;
+    cost.largest_burst = MAX_OF(cost.largest_burst, burst);
+    cost.bytes += body.size;
+    cost.takeovers += type == MESSAGE_TAKEOVER ? bytes_load(body.data, 4) : 0;
+    return __real_links_send(net, node, type, body);
+}
+
+int __wrap_envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
+                           const struct public_key *key, struct record_id *ret_id)
+{
+    cost.verified += envelope->kind >= ENVELOPE_CLAIM && envelope->kind <= ENVELOPE_SEGMENT;
+    return __real_envelope_verify(envelope, fleet, key, ret_id);
+}
+
+static struct cost take_cost(const char *what)
+{
+    const struct cost taken = cost;
+    cost = (struct cost){0};
+    if (what)
+        print_message("%s: %u records verified, %u kB, %u takeover requests, bursts of %u kB\n", what,
+                      (unsigned)taken.verified, (unsigned)(taken.bytes / 1000), (unsigned)taken.takeovers,
+                      (unsigned)(taken.largest_burst / 1000));
+    return taken;
+}
+
+static uint64_t number_on_disk(const struct sim_node *node, const char *sql)
+{
+    int64_t number = 0;
+    sqlite3_stmt *statement;
+    assert_int_equal(sqlite3_prepare_v2(node->disk.database.connection, sql, -1, &statement, NULL),
+                     SQLITE_OK);
+    if (sqlite3_step(statement) == SQLITE_ROW)
+        number = sqlite3_column_int64(statement, 0);
+    sqlite3_finalize(statement);
+    return (uint64_t)number;
+}
+
+static uint64_t record_count(const struct sim_node *node)
+{
+    return number_on_disk(node, "SELECT COUNT(*) FROM ledger");
+}
+
+static uint64_t record_bytes(const struct sim_node *node)
+{
+    return number_on_disk(node, "SELECT SUM(MAX(size, LENGTH(envelope))) FROM ledger");
+}
+
+// Counts the due times, older than `age_ms`, that the node has in memory without an outcome.
+static size_t count_open(const struct sim_node *node, uint64_t age_ms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < node->core->jobs.count; i++) {
+        const struct attempt_table *table = &node->core->jobs.items[i]->attempts;
+        for (size_t k = 0; k < table->count; k++)
+            count += table->items[k].status == LEDGER_OPEN && table->items[k].key.due_ms &&
+                     table->items[k].key.due_ms < sim_wall_ms(node->sim) - (int64_t)age_ms;
+    }
+    return count;
+}
+
+// Defines jobs that are all due together, so that each claim record covers many of them.
+static void define_jobs(struct sim *sim, size_t count, struct sim_job job)
+{
+    static char names[100][32];
+    for (size_t i = 0; i < count; i++) {
+        snprintf(names[i], sizeof names[i], "job-%zu", i);
+        job.name = names[i];
+        scenario_define(sim->nodes[0], &job);
+    }
+}
+
+// --- a replica returns ---
+
+// The jobs run while one of three nodes is off, and stop before it returns. All that follows is its catch-up.
+static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, const char *output)
+{
+    struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
+    struct sim_node *late = sim->nodes[2];
+    define_jobs(sim, job_count,
+                (struct sim_job){.every_ms = every_ms,
+                                 .not_after_ms = sim_wall_ms(sim) + (int64_t)away_ms,
+                                 .work = {"for=100", output}});
+    sim_run(sim, SECONDS(3));
+    sim_node_power_cut(late);
+    sim_run(sim, away_ms + SECONDS(20));
+    const uint64_t missed = record_count(sim->nodes[0]) - record_count(late);
+    const uint64_t missed_bytes = record_bytes(sim->nodes[0]) - record_bytes(late);
+    print_message("missed: %u records, %u kB\n", (unsigned)missed, (unsigned)(missed_bytes / 1000));
+    (void)take_cost(NULL);
+    sim_node_switch_on(late);
+    sim_run(sim, SECONDS(60));
+    const struct cost back = take_cost("the return");
+    assert_true(record_count(late) >= record_count(sim->nodes[0]));
+    assert_in_range(back.verified, missed, missed + missed / 4);
+    assert_in_range(back.bytes, missed_bytes, 2 * missed_bytes);
+    assert_in_range(back.takeovers, 1, 4 * job_count); // each job twice, from two peers
+    assert_in_range(back.largest_burst, 1, LINKS_FLOOD_BYTES);
+    assert_int_equal(count_open(late, 0), 0);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
+}
+
+// More jobs than are compared at once, and for longer than finished runs stay in memory.
+static void returning_replica_receives_each_record_about_once(void **state)
+{
+    (void)state;
+    check_return(80, SECONDS(10), MINUTES(14), "say=20");
+}
+
+static void large_output_is_caught_up_in_small_batches(void **state)
+{
+    (void)state;
+    check_return(3, SECONDS(10), MINUTES(4), "say=100000");
+}
+
+// The owner dies with a claim whose run is still going, and only one replica has heard of it.
+static void open_claim_that_arrives_by_catch_up_is_settled(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(4, 3, "2026-09-22 10:59:00");
+    const struct sim_job job = {
+        .name = "job", .every_ms = HOURS(1), .on_lost = DEFINITION_ON_LOST_REPORT, .work = {"for=3000000"}};
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(20));
+    struct sim_node *owner = scenario_owner(sim, "job"), *late = scenario_other(sim, owner);
+    sim_node_power_cut(late);
+    scenario_until(sim, "2026-09-22 11:05:00");
+    sim_node_switch_on(late);
+    sim_run(sim, SECONDS(40));
+    assert_int_equal(count_open(late, 0), 1);
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i] != late)
+            sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(count_open(late, 0), 0);
+    assert_int_equal(scenario_starts(sim, "job"), 1);
+    scenario_end(sim);
+}
+
+// --- takeovers after faults ---
+
+static void define_mixed_jobs(struct sim *sim)
+{
+    static const char *const UPSTREAM[] = {"main/job-0"};
+    static const struct definition_trigger AFTER = {
+        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1};
+    const struct sim_job jobs[] = {
+        {.name = "frequent", .every_ms = SECONDS(2), .work = {"for=100", "say=20"}},
+        {.name = "busy", .every_ms = SECONDS(5), .work = {"for=12000"}},
+        {.name = "guarded", .every_ms = SECONDS(10), .pause_after = 50, .work = {"for=100"}},
+        {.name = "dependent", .waits = &AFTER, .work = {"for=500"}}};
+    define_jobs(sim, 6, (struct sim_job){.every_ms = SECONDS(10), .work = {"for=3000"}});
+    for (size_t i = 0; i < COUNT_OF(jobs); i++)
+        scenario_define(sim->nodes[0], &jobs[i]);
+}
+
+static void inject_faults(struct sim *sim, uint64_t for_ms)
+{
+    for (uint64_t until_ms = sim->now_ms + for_ms; sim->now_ms < until_ms;) {
+        size_t victim = 1 + sim_random(sim, sim->node_count - 1);
+        bool is_partition = sim_chance(sim, 500);
+        if (is_partition)
+            scenario_partition(sim, 1u << victim, ~(1u << victim));
+        else
+            sim_node_power_cut(sim->nodes[victim]);
+        sim_run(sim, sim_between(sim, SECONDS(5), SECONDS(30)));
+        if (is_partition)
+            sim_net_heal_all(sim);
+        else
+            sim_node_switch_on(sim->nodes[victim]);
+        sim_run(sim, sim_between(sim, SECONDS(5), SECONDS(20)));
+    }
+}
+
+// Drains each node in turn for ten seconds.
+static struct cost drain_each(struct sim *sim, const char *what)
+{
+    (void)take_cost(NULL);
+    for (size_t i = 0; i < 2 * sim->node_count; i++) {
+        const struct control_request drain = {.kind = CONTROL_DRAIN, .now = i % 2 == 0, .undo = i % 2 == 1};
+        sim_answer_free(sim_client_request(sim, sim->nodes[i / 2], &drain));
+        sim_run(sim, SECONDS(10));
+    }
+    return take_cost(what);
+}
+
+static void takeover_cost_does_not_grow_with_history(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 5, "2026-09-22 10:00:00");
+    define_mixed_jobs(sim);
+    sim_run(sim, SECONDS(30));
+    const struct cost young = drain_each(sim, "draining a young fleet");
+    inject_faults(sim, MINUTES(25));
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < sim->node_count; i++) // nothing may stay open for ever, on any node
+        assert_int_equal(count_open(sim->nodes[i], MINUTES(3)), 0);
+    const struct cost old = drain_each(sim, "draining after 25 minutes of faults");
+    assert_in_range(old.verified, 1, 2 * young.verified);
+    assert_in_range(old.bytes, 1, 2 * young.bytes);
+    assert_in_range(old.takeovers, 1, young.takeovers + young.takeovers / 2);
+    scenario_end(sim);
+}
+
+// A replica keeps only so many attempts of one signer in memory. The newest must be among them.
+static void replica_at_its_quota_still_follows_the_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(6, 2, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "job", .every_ms = SECONDS(1), .work = {"for=100"}});
+    sim_run(sim, SECONDS(LEDGER_APPLY_PER_SIGNER_MAX + 100));
+    struct sim_node *replica = scenario_other(sim, scenario_owner(sim, "job"));
+    sim_node_kill(replica);
+    sim_node_start(replica); // loads more than its quota
+    while (!replica->core || !replica->core->self.is_loaded)
+        assert_true(sim_step(sim));
+    const struct attempt_table *table = &jobs_find(&replica->core->jobs, "main/job")->attempts;
+    assert_true(table->items[table->count - 1].key.due_ms > sim_wall_ms(sim) - (int64_t)SECONDS(15));
+    assert_int_equal(count_open(replica, SECONDS(30)), 0);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(returning_replica_receives_each_record_about_once),
+        cmocka_unit_test(large_output_is_caught_up_in_small_batches),
+        cmocka_unit_test(open_claim_that_arrives_by_catch_up_is_settled),
+        cmocka_unit_test(takeover_cost_does_not_grow_with_history),
+        cmocka_unit_test(replica_at_its_quota_still_follows_the_owner),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
