@@ -1,13 +1,14 @@
 """The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
-  bench.py [--rounds N] [PART]...
-  parts: runs late next heap queue waiting slots burst starts memory table idle successor http
+  bench.py [--rounds N] [--soak-minutes N] [PART]...
+  parts: runs late next heap queue waiting slots burst starts memory table idle successor http outbound drain
 
 Each round measures katydid and the baseline back to back, so that both see the same background load. The table
 shows both medians, and the median of the per-round ratios. No result causes a failure."""
 import argparse
 import collections
 import datetime
+import functools
 import json
 import os
 import statistics
@@ -20,6 +21,7 @@ BUILD = os.path.join(ROOT, "build", "release")
 os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
+import failover  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import processes  # noqa: E402
@@ -346,21 +348,24 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "slots": tables.measure_slots,
          "burst": measure_burst, "starts": measure_starts,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
-         "successor": measure_successor, "http": serving.measure}
+         "successor": measure_successor, "http": serving.measure,
+         "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 
 
 def main():
     parser = argparse.ArgumentParser(description="compares katydid with minimal baseline programs")
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--soak-minutes", type=float, default=25, help="for drain: how long faults are injected first")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
     unknown = set(options.parts) - set(PARTS)
     if unknown:
         parser.error(f"no such part: {' '.join(sorted(unknown))}")
     table, begun = Table(), time.monotonic()
-    for name in options.parts or PARTS:
+    parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
+    for name in options.parts or parts:
         print(f"== {name} (load {os.getloadavg()[0]:.1f})", flush=True)
-        PARTS[name](table, options.rounds)
+        parts[name](table, options.rounds)
     table.print()
     print(f"{options.rounds} rounds, {time.monotonic() - begun:.0f} s, {os.cpu_count()} cores, "
           f"load at the end {os.getloadavg()[0]:.1f}, {datetime.date.today()}")

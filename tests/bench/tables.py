@@ -5,6 +5,7 @@ import time
 
 import control
 import fleet
+import network
 
 FILE_JOB_COUNT = 20000  # job files have a size limit
 IDLE_NODE_COUNT = 60
@@ -15,8 +16,11 @@ REST_SECONDS = 22  # an agent releases memory 5 s and 20 s after its last write
 class Agents:
     """Context manager that provides a fleet for one benchmark."""
 
+    def __init__(self, network_kind=network.Loopback):
+        self.network_kind = network_kind
+
     def __enter__(self):
-        self.fleet = fleet.Fleet("bench")
+        self.fleet = fleet.Fleet("bench", self.network_kind)
         return self.fleet
 
     def __exit__(self, kind, *_):
