@@ -126,8 +126,9 @@ static int count_work(struct result_set *set, sqlite3_stmt *statement, int outco
 static int answer_open(struct result_set *set, const struct effect_query *query)
 {
 #define LONG_SKIP_OF_CLAIM                                                                                   \
-    SERIES_SAME(r, i) " AND r.last - r.first > " SERIES_LONG_MS " AND r.last >= i.first AND r.first <= "     \
-                                                                "i.last"
+    SERIES_SAME(r, i)                                                                                        \
+    " AND r.last - r.first > " SERIES_LONG_MS " AND r.last >= i.first AND r.first <= "                       \
+    "i.last"
 #define COVERS_CLAIM " AND r.first <= i.first AND r.last >= i.last AND (r.kind = 67 OR r.status = 9))"
     static const char sql[] =
         "WITH found AS MATERIALIZED (SELECT * FROM item i INDEXED BY item_job WHERE job = ?1 AND last >= ?2 "
