@@ -114,6 +114,10 @@ struct effect_query {
     uint32_t limit;
     // Limits EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS to this many of the newest due times; 0 for no limit
     uint32_t keep_runs;
+    // If not 0, limits them further to the due times from `recent_ms` on, but at least the newest
+    // `recent_runs`
+    int64_t recent_ms;
+    uint32_t recent_runs;
     uint8_t windows; // how many of the newest time windows EFFECT_QUERY_IDS covers (proto/peer/message.h)
     bool failed;     // return only finished due times that never succeeded
     // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned

@@ -120,7 +120,9 @@ static void apply_item(void *context, const struct event_row *row)
         ledger_apply_row(batch->ingest, row);
     replicate_for_clone(batch, row);
     if (node_id_equal(batch->from, &row->signer))
-        anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer);
+        anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer,
+                              row_last_due_ms(row) ? MIN_OF(row_last_due_ms(row), row_written_ms(row))
+                                                   : row_written_ms(row));
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)
         provisional_forget(batch->ingest->ledger, row);
 }

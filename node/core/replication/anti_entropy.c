@@ -1,6 +1,7 @@
 #include "node/core/replication/anti_entropy.h"
 
 #include "node/core/event.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
@@ -46,7 +47,7 @@ static void add_job(struct ledger *ledger, const char *name)
     if (ledger->fleet->clone.is_passive)
         job.replicas[job.replica_count++] = ledger->self->id;
     job.keys = settled_replicas_of(&rank, anti_entropy_is_per_node(ledger, name));
-    if (!job.replica_count || settled_jobs_has(&ledger->anti_entropy.settled, name, &job.keys))
+    if (!job.replica_count || !anti_entropy_plan(ledger, &job))
         return;
     for (size_t i = 0; i < job.replica_count; i++)
         if (!find_peer(page, &job.replicas[i]))
@@ -108,7 +109,11 @@ static void end_page(struct ledger *ledger)
     for (size_t i = 0; i < page->job_count; i++) {
         bool is_settled_now = is_in_sync(page, &page->jobs[i]);
         state->is_unsettled |= !is_settled_now;
-        if (is_settled_now && page->serial == state->serial)
+        if (!is_settled_now || page->serial != state->serial)
+            continue;
+        if (page->jobs[i].recent_ms)
+            settled_jobs_add_recent(&state->settled, page->jobs[i].name, &page->jobs[i].keys);
+        else
             settled_jobs_add(&state->settled, page->jobs[i].name, &page->jobs[i].keys);
     }
     bool has_more = page->has_more;
@@ -132,6 +137,10 @@ static void end_page_if_answered(struct ledger *ledger)
 void anti_entropy_tick(struct ledger *ledger)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
+    if (state->stand_in_ms && ledger->self->now_ms >= state->stand_in_ms) {
+        state->stand_in_ms = 0;
+        anti_entropy_recheck(ledger);
+    }
     if (state->is_walking && ledger->self->now_ms >= state->page.deadline_ms) {
         state->is_unsettled |= state->page.reading > 0;
         end_page(ledger);
@@ -147,6 +156,9 @@ void anti_entropy_tick(struct ledger *ledger)
 bool anti_entropy_is_synced(struct ledger *ledger)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
+    if (!state->is_leaving && state->stand_in_ms)
+        anti_entropy_recheck(ledger);
+    state->is_leaving = true;
     if (!state->is_walking && !state->is_wanted)
         return true;
     state->start_ms = ledger->self->now_ms;
@@ -200,6 +212,10 @@ static void on_names_read(struct ledger *ledger, bool more)
             .mode = ANTI_ENTROPY_READING, .number = page->number, .index = (uint16_t)i};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, page->jobs[i].name, 0, page->moment_ms);
+        const struct job *job = jobs_find(ledger->jobs, page->jobs[i].name);
+        query.recent_ms = page->jobs[i].recent_ms;
+        query.recent_runs =
+            job && job->spec.has_event_trigger ? ANTI_ENTROPY_RECENT_EVENT_COUNT : ANTI_ENTROPY_RECENT_COUNT;
         anti_entropy_begin(ledger, &scan, &query);
     }
     end_page_if_answered(ledger);

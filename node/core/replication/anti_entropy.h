@@ -16,6 +16,12 @@
 // same, unchanged replicas are skipped, so a stable fleet sends nothing. Non-replicas walk too, since they
 // may hold the only copy of a record. A passive clone (clone/clone_detection.h) syncs only with its original.
 //
+// The cost of a comparison grows with the history, so a job that was in sync a few minutes ago has only its
+// recent history compared, as long as the replicas of that time are all still online. This covers a replica
+// that was drained and is back, and results from executors that are not replicas. A node that stands in for a
+// drained replica gets the older history only if the drain lasts ANTI_ENTROPY_STALE_MS, or the drained node
+// goes offline or leaves; until then that history still has all its copies.
+//
 // Limits: only a job's retained history (jobs_retention) is compared, up to the newest
 // ANTI_ENTROPY_ITEM_COUNT_MAX items. One message of each kind is in flight per pair of nodes. A peer that
 // does not reply is skipped and retried in later walks with exponential backoff.
@@ -44,6 +50,11 @@ enum {
     // Delay before comparing all jobs again after missing records were found; doubles each time
     ANTI_ENTROPY_RETRY_MS = 5000,
     ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
+    ANTI_ENTROPY_STALE_MS = 5 * 60 * 1000,
+    // A job's recent history has at least this many due times. A job with an event trigger has no cursor for
+    // it, and needs the runs of an hour.
+    ANTI_ENTROPY_RECENT_COUNT = 16,
+    ANTI_ENTROPY_RECENT_EVENT_COUNT = 64,
     // Limits on the records sent in answer to one MISSING message. The rest are offered again.
     ANTI_ENTROPY_BATCH_COUNT = 512,
     ANTI_ENTROPY_BATCH_SIZE = 128 * 1024,
@@ -56,6 +67,7 @@ struct anti_entropy_job { // one job in the batch of jobs being compared with th
     bool differs[OWNER_REPLICA_COUNT];
     size_t replica_count;
     struct settled_replicas keys;
+    int64_t recent_ms; // if not 0, only the recent history is compared, which starts no later than this
     struct message_windows windows;
 };
 
@@ -116,7 +128,9 @@ struct anti_entropy {
     bool is_wanted;    // a comparison of all jobs with their replicas has been requested
     uint64_t start_ms; // earliest monotonic time at which the next comparison of all jobs may start
     uint64_t retry_ms;
-    uint64_t serial; // change counter
+    uint64_t serial;      // change counter
+    uint64_t stand_in_ms; // monotonic time at which stand-ins are due for the older history, or 0
+    bool is_leaving;      // this node is about to leave, so stand-ins need the older history now
     bool is_walking, is_unsettled;
     struct anti_entropy_page page;
     struct settled_jobs settled;
@@ -140,8 +154,9 @@ void anti_entropy_recheck(struct ledger *ledger);
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank);
 // Notes that node `signer` sent this node a record of the job that it wrote itself. If the signer is not one
 // of the job's replicas or is offline, this node may have the only reachable copy, so another sync of the job
-// is scheduled.
-void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer);
+// is scheduled. `at_ms` is the earlier of the record's last due time and the time when it was written.
+void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer,
+                           int64_t at_ms);
 
 void anti_entropy_tick(struct ledger *ledger); // call once per second
 // Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
@@ -171,6 +186,9 @@ struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_
 void anti_entropy_reply_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                             const struct event_row *row);
 void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_scan *scan);
+// Decides how much of a job's history to compare with `job->keys`, and sets `job->recent_ms`. Returns false
+// if nothing needs to be compared.
+bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job);
 bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name); // true for a per-node job
 void anti_entropy_scan_deinit(struct anti_entropy_scan *scan);
 void anti_entropy_page_clear(struct anti_entropy_page *page); // keeps the memory for reuse

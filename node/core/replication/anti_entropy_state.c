@@ -4,6 +4,7 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_view_cache.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
@@ -125,22 +126,77 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
     // If the job is being compared right now with replicas that have since changed, increment the counter, so
     // that this comparison does not mark its jobs as synced.
     state->serial += is_compared;
-    if (settled_jobs_drop_moved(&state->settled, name, &replicas) || is_compared)
+    if (settled_jobs_mark_moved(&state->settled, name, &replicas, ledger->self->wall_ms) || is_compared)
         anti_entropy_recheck(ledger);
 }
 
-void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer)
+void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer,
+                           int64_t at_ms)
 {
-    if (fleet_is_offline(ledger->fleet, signer)) { // the signer went offline before this record arrived
-        // Passing an empty set of replicas forces another sync of the job, because it never matches the set
-        // that the job was last synced with.
-        anti_entropy_written(ledger, name, &(struct owner_rank){0});
-        return;
-    }
     struct anti_entropy *state = &ledger->anti_entropy;
     const struct anti_entropy_job *job = find_job(&state->page, name);
-    bool is_compared = job && !settled_replicas_has(&job->keys, signer);
+    // A signer that went offline before this record arrived sends it to no other replica. The empty set never
+    // matches the replicas that the job was last synced with.
+    bool is_offline = fleet_is_offline(ledger->fleet, signer);
+    bool is_stale = is_offline
+                        ? settled_jobs_mark_moved(&state->settled, name, &(struct settled_replicas){0}, at_ms)
+                        : settled_jobs_mark_foreign(&state->settled, name, signer, at_ms);
+    bool is_compared = job && (is_offline || !settled_replicas_has(&job->keys, signer));
     state->serial += is_compared;
-    if (settled_jobs_drop_foreign(&state->settled, name, signer) || is_compared)
+    if (is_stale || is_compared)
         anti_entropy_recheck(ledger);
+}
+
+// --- choosing what to compare ---
+
+// Returns true if the replicas have changed only because some of the earlier ones accept no work at present.
+static bool has_stand_ins(struct ledger *ledger, const struct settled_replicas *earlier,
+                          const struct settled_replicas *current)
+{
+    const struct owner_view *view = owner_view_get(ledger->jobs);
+    size_t staying = 0;
+    for (size_t i = 0; i < view->count && !earlier->is_per_node && !current->is_per_node; i++) {
+        const struct owner_view_node *node = &view->nodes[i];
+        staying += settled_replicas_has(earlier, &node->rank.id) &&
+                   (settled_replicas_has(current, &node->rank.id) || (node->can_store && !node->takes_work));
+    }
+    return staying == OWNER_REPLICA_COUNT;
+}
+
+// Returns a due time from which on the job's history has all records that were written since `since_ms`. A
+// run may end long after it was due.
+static int64_t first_changed_ms(const struct job *job, int64_t since_ms)
+{
+    int64_t from_ms = since_ms - CLOCK_HORIZON_MS, first_ms = from_ms;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->status != LEDGER_OPEN && due->settled_ms < from_ms && !attempts_open_above(due, 1))
+            continue;
+        if (due->key.due_ms)
+            first_ms = MIN_OF(first_ms, due->key.due_ms);
+        // A run without a due time is stored under the time of its first record.
+        for (size_t k = 0; !due->key.due_ms && k < due->attempt_count; k++)
+            first_ms = MIN_OF(first_ms, due->attempts[k].claimed_ms - CLOCK_HORIZON_MS);
+    }
+    return MAX_OF(first_ms, 0);
+}
+
+bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job)
+{
+    struct anti_entropy *state = &ledger->anti_entropy;
+    (void)settled_jobs_mark_moved(&state->settled, job->name, &job->keys, ledger->self->wall_ms);
+    const struct settled_job *settled = settled_jobs_find(&state->settled, job->name);
+    const struct job *local = jobs_find(ledger->jobs, job->name);
+    if (!settled || !settled->stale_ms)
+        return !settled;
+    bool has_moved = !settled_replicas_equal(&settled->replicas, &job->keys);
+    int64_t left_ms = settled->stale_ms + ANTI_ENTROPY_STALE_MS - ledger->self->wall_ms;
+    if (!local || local->spec.is_per_node || state->is_leaving || ledger->fleet->clone.is_passive ||
+        left_ms <= 0 || left_ms > ANTI_ENTROPY_STALE_MS ||
+        (has_moved && !has_stand_ins(ledger, &settled->replicas, &job->keys)))
+        return true;
+    if (has_moved && !state->stand_in_ms)
+        state->stand_in_ms = ledger->self->now_ms + (uint64_t)left_ms;
+    job->recent_ms = first_changed_ms(local, settled->stale_ms);
+    return !settled_jobs_has(&state->settled, job->name, &job->keys);
 }

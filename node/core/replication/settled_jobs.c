@@ -61,12 +61,27 @@ static bool find(const struct settled_jobs *settled, uint64_t name, size_t *ret_
     return sorted_find(SORTED(settled->items, settled->count, sorted_by_int64), &name, ret_at);
 }
 
+struct settled_job *settled_jobs_find(const struct settled_jobs *settled, const char *job)
+{
+    size_t at;
+    return find(settled, name_key(job), &at) ? &settled->items[at] : NULL;
+}
+
+static uint32_t stand_ins_key(const struct settled_replicas *replicas)
+{
+    uint32_t key = 0;
+    for (size_t i = 0; i < COUNT_OF(replicas->keys); i++)
+        key ^= replicas->keys[i];
+    return key | 1;
+}
+
 bool settled_jobs_has(const struct settled_jobs *settled, const char *job,
                       const struct settled_replicas *replicas)
 {
-    size_t at;
-    return find(settled, name_key(job), &at) &&
-           settled_replicas_equal(&settled->items[at].replicas, replicas);
+    const struct settled_job *found = settled_jobs_find(settled, job);
+    if (found && settled_replicas_equal(&found->replicas, replicas))
+        return !found->stale_ms;
+    return found && found->stand_ins == stand_ins_key(replicas);
 }
 
 void settled_jobs_add(struct settled_jobs *settled, const char *job, const struct settled_replicas *replicas)
@@ -75,25 +90,46 @@ void settled_jobs_add(struct settled_jobs *settled, const char *job, const struc
     size_t at;
     if (!find(settled, name, &at))
         (void)SORTED_INSERT(settled->items, settled->count, settled->capacity, at);
-    settled->items[at] = (struct settled_job){name, *replicas};
+    settled->items[at] = (struct settled_job){.name_key = name, .replicas = *replicas};
 }
 
-bool settled_jobs_drop_moved(struct settled_jobs *settled, const char *job,
+void settled_jobs_add_recent(struct settled_jobs *settled, const char *job,
                              const struct settled_replicas *replicas)
 {
-    size_t at;
-    if (!find(settled, name_key(job), &at) || settled_replicas_equal(&settled->items[at].replicas, replicas))
+    struct settled_job *found = settled_jobs_find(settled, job);
+    if (found && settled_replicas_equal(&found->replicas, replicas))
+        settled_jobs_add(settled, job, replicas);
+    else if (found)
+        found->stand_ins = stand_ins_key(replicas);
+}
+
+static void mark_stale(struct settled_job *job, int64_t since_ms)
+{
+    job->stale_ms = MAX_OF(job->stale_ms ? MIN_OF(job->stale_ms, since_ms) : since_ms, 1);
+    job->stand_ins = 0;
+}
+
+bool settled_jobs_mark_moved(struct settled_jobs *settled, const char *job,
+                             const struct settled_replicas *replicas, int64_t since_ms)
+{
+    struct settled_job *found = settled_jobs_find(settled, job);
+    if (!found || found->stand_ins == stand_ins_key(replicas))
         return false;
-    SORTED_REMOVE(settled->items, settled->count, at);
+    if (settled_replicas_equal(&found->replicas, replicas)) {
+        found->stand_ins = 0; // they do not receive this record
+        return false;
+    }
+    mark_stale(found, since_ms);
     return true;
 }
 
-bool settled_jobs_drop_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node)
+bool settled_jobs_mark_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node,
+                               int64_t since_ms)
 {
-    size_t at;
-    if (!find(settled, name_key(job), &at) || settled_replicas_has(&settled->items[at].replicas, node))
+    struct settled_job *found = settled_jobs_find(settled, job);
+    if (!found || settled_replicas_has(&found->replicas, node))
         return false;
-    SORTED_REMOVE(settled->items, settled->count, at);
+    mark_stale(found, since_ms);
     return true;
 }
 
@@ -103,7 +139,8 @@ void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *
     uint32_t own = node_key(self), other = node_key(node);
     size_t kept = 0;
     for (size_t i = 0; i < settled->count; i++) {
-        const struct settled_job job = settled->items[i];
+        struct settled_job job = settled->items[i];
+        job.stand_ins = 0;
         bool is_affected =
             has_key(&job.replicas, other) || (job.replicas.is_per_node && has_key(&job.replicas, own));
         if (!is_affected)

@@ -1,8 +1,9 @@
 // settled_jobs.h - the set of jobs whose replicas are known to have all of our records.
 //
-// A job is in sync only for the replicas that it had at the time; if they change, it must be compared again.
-// Names and nodes are stored as short hashes, 24 bytes per job. A collision at worst delays a comparison
-// until the next change.
+// A job is in sync only for the replicas that it had at the time. If records are written for other replicas,
+// or arrive from a node that is not one, the job becomes "stale": its older history is still in sync with
+// those replicas, but the recent part must be compared again. Names and nodes are stored as short hashes, 40
+// bytes per job. A collision at worst delays a comparison until the next change.
 #ifndef NODE_CORE_REPLICATION_SETTLED_JOBS_H
 #define NODE_CORE_REPLICATION_SETTLED_JOBS_H
 
@@ -16,6 +17,8 @@ struct settled_replicas {               // a job's replicas, which may include t
 struct settled_job {
     uint64_t name_key; // must be the first member, for sorted_by_int64()
     struct settled_replicas replicas;
+    uint32_t stand_ins; // hash of other replicas that have the recent history, or 0
+    int64_t stale_ms;   // wall time from which `replicas` may lack records, or 0 if they have all
 };
 
 struct settled_jobs {
@@ -31,20 +34,27 @@ bool settled_replicas_equal(const struct settled_replicas *a, const struct settl
 // node.
 bool settled_replicas_has(const struct settled_replicas *replicas, const struct node_id *node);
 
-// Returns true if the job is marked as in sync with exactly these replicas.
+// Returns the job's entry, or NULL if it was never in sync. The pointer is valid until the set changes.
+struct settled_job *settled_jobs_find(const struct settled_jobs *settled, const char *job);
+// Returns true if this node's records are in sync with these replicas: all of them, or, for stand-ins, the
+// recent ones.
 bool settled_jobs_has(const struct settled_jobs *settled, const char *job,
                       const struct settled_replicas *replicas);
 void settled_jobs_add(struct settled_jobs *settled, const char *job, const struct settled_replicas *replicas);
-// Marks the job as no longer in sync if it was synced with a different set of replicas than the given one.
-// Returns true if the mark changed.
-bool settled_jobs_drop_moved(struct settled_jobs *settled, const char *job,
+// Notes that these replicas have the job's recent history. They are stand-ins unless they have the rest too.
+void settled_jobs_add_recent(struct settled_jobs *settled, const char *job,
                              const struct settled_replicas *replicas);
-// Marks the job as no longer in sync if `node` is not one of the replicas that it was synced with. Returns
-// true if the mark changed.
-bool settled_jobs_drop_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node);
+// Marks the job as stale from wall time `since_ms` on if it was synced with other replicas than the given
+// ones. Returns true if it must be compared again.
+bool settled_jobs_mark_moved(struct settled_jobs *settled, const char *job,
+                             const struct settled_replicas *replicas, int64_t since_ms);
+// Marks the job as stale from wall time `since_ms` on if `node` is not one of the replicas that it was synced
+// with. Returns true if it must be compared again.
+bool settled_jobs_mark_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node,
+                               int64_t since_ms);
 // Marks the jobs for which `node` is a replica as no longer in sync. Does the same for jobs that run on every
 // node and for which this node (`self`) is a replica, because this node may have the only copy of a record
-// that `node` wrote.
+// that `node` wrote. Stand-ins are forgotten, since `node` may be one.
 void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *self,
                             const struct node_id *node);
 

@@ -170,18 +170,34 @@ static int find_records(struct database *database, const struct effect_query *qu
     return outcome;
 }
 
+// Finds the start of a job's recent history (effect_query.recent_ms), or 0 if that is all of it.
+static int find_recent(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
+{
+    static const char sql[] = "SELECT MIN(last, ?2) FROM (SELECT DISTINCT last FROM item WHERE job = ?1 "
+                              "ORDER BY last DESC LIMIT 1 OFFSET ?3)";
+    return database_number(
+        database, sql,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->recent_ms), SQL_NUMBER(query->recent_runs - 1)),
+        ret_from_ms);
+}
+
 int job_records_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
 {
     static const char sql[] =
         "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT last + 1 FROM pruned WHERE job = ?1 "
-        "UNION ALL SELECT * FROM (SELECT last FROM item WHERE job = "
-        "?1 ORDER BY last DESC LIMIT 1 OFFSET ?3) UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
-        "WHERE job = ?1 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
-    int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit;
-    return database_number(database, sql,
-                           SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
-                                      SQL_NUMBER(limit - 1), SQL_NUMBER(kept - 1)),
-                           ret_from_ms);
+        "UNION ALL SELECT * FROM (SELECT last FROM item "
+        "WHERE job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?3) "
+        "UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
+        "WHERE job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
+    int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit, recent_ms = 0;
+    int outcome = query->recent_ms ? find_recent(database, query, &recent_ms) : 0;
+    if (outcome)
+        return outcome;
+    int64_t since_ms = recent_ms ? MAX_OF(query->since_ms, recent_ms) : query->since_ms;
+    return database_number(
+        database, sql,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_ms), SQL_NUMBER(limit - 1), SQL_NUMBER(kept - 1)),
+        ret_from_ms);
 }
 
 static void add_ids(const struct records *records, unsigned first_window, unsigned end, struct buffer *ids)

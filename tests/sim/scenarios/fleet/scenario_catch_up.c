@@ -6,6 +6,8 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/transport/links.h"
+#include "tests/sim/invariants/sim_replicas.h"
+#include "tests/sim/world/sim_clone.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -140,7 +142,7 @@ static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, 
 static void returning_replica_receives_each_record_about_once(void **state)
 {
     (void)state;
-    check_return(80, SECONDS(10), MINUTES(14), "say=20");
+    check_return(70, MINUTES(1), MINUTES(20), "say=20");
 }
 
 static void large_output_is_caught_up_in_small_batches(void **state)
@@ -238,6 +240,33 @@ static void takeover_cost_does_not_grow_with_history(void **state)
     scenario_end(sim);
 }
 
+// A stand-in has only the recent history at first. It must get the rest, and a returning replica what it
+// missed.
+static void drained_replica_and_its_stand_in_end_up_with_all_history(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(7, 4, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "often", .every_ms = SECONDS(10), .work = {"for=100"}});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "long", .every_ms = SECONDS(10), .work = {"for=305000"}});
+    sim_run(sim, MINUTES(5));
+    struct owner_rank rank;
+    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/long", &rank));
+    struct sim_node *drained = sim_clone_find(sim, &rank.nodes[1]);
+    const uint64_t lengths_ms[] = {SECONDS(40), ANTI_ENTROPY_STALE_MS + SECONDS(30)};
+    for (size_t i = 0; i < 2 * COUNT_OF(lengths_ms); i++) {
+        const struct control_request drain = {.kind = CONTROL_DRAIN, .undo = i % 2};
+        sim_answer_free(sim_client_request(sim, drained, &drain));
+        sim_run(sim, drain.undo ? SECONDS(40) : lengths_ms[i / 2]);
+        for (size_t k = 0; i > 0 && k < sim->node_count; k++) {
+            sim_replicas_check(sim, sim->nodes[k], "main/often");
+            sim_replicas_check(sim, sim->nodes[k], "main/long");
+        }
+    }
+    scenario_end(sim);
+}
+
 // A replica keeps only so many attempts of one signer in memory. The newest must be among them.
 static void replica_at_its_quota_still_follows_the_owner(void **state)
 {
@@ -264,6 +293,7 @@ int main(void)
         cmocka_unit_test(large_output_is_caught_up_in_small_batches),
         cmocka_unit_test(open_claim_that_arrives_by_catch_up_is_settled),
         cmocka_unit_test(takeover_cost_does_not_grow_with_history),
+        cmocka_unit_test(drained_replica_and_its_stand_in_end_up_with_all_history),
         cmocka_unit_test(replica_at_its_quota_still_follows_the_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

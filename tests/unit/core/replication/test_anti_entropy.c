@@ -217,10 +217,10 @@ static void record_from_departed_node_unsettles_the_job(void **state)
     struct settled_jobs *settled = &ledger->anti_entropy.settled;
     const struct settled_replicas each = {.keys = {1}, .is_per_node = true};
     settled_jobs_add(settled, "main/backup", &each);
-    anti_entropy_received(ledger, "main/backup", &replica);
+    anti_entropy_received(ledger, "main/backup", &replica, SUPPORT_WALL_MS);
     assert_true(settled_jobs_has(settled, "main/backup", &each));
     support_core_lose(core, &replica);
-    anti_entropy_received(ledger, "main/backup", &replica);
+    anti_entropy_received(ledger, "main/backup", &replica, SUPPORT_WALL_MS);
     assert_false(settled_jobs_has(settled, "main/backup", &each));
 }
 

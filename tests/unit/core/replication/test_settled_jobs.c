@@ -27,8 +27,8 @@ static void replica_sets_are_compared_ignoring_order(void **state)
     assert_true(settled_jobs_has(&settled, "main/a", &swapped));
     assert_false(settled_jobs_has(&settled, "main/a", &other));
     assert_false(settled_jobs_has(&settled, "main/b", &one));
-    assert_false(settled_jobs_drop_moved(&settled, "main/a", &swapped));
-    assert_true(settled_jobs_drop_moved(&settled, "main/a", &other));
+    assert_false(settled_jobs_mark_moved(&settled, "main/a", &swapped, 1000));
+    assert_true(settled_jobs_mark_moved(&settled, "main/a", &other, 1000));
     assert_int_equal(settled.count, 0);
     settled_jobs_deinit(&settled);
 }
@@ -54,11 +54,13 @@ static void record_from_non_replica_invalidates_the_job(void **state)
     const struct settled_replicas two = replicas(&anna, &bert, false), all = replicas(&anna, &bert, true);
     settled_jobs_add(&settled, "main/a", &two);
     settled_jobs_add(&settled, "main/each", &all);
-    assert_false(settled_jobs_drop_foreign(&settled, "main/a", &bert));
+    assert_false(settled_jobs_mark_foreign(&settled, "main/a", &bert, 1000));
     // Every node is a replica of a per-node job
-    assert_false(settled_jobs_drop_foreign(&settled, "main/each", &dora));
-    assert_true(settled_jobs_drop_foreign(&settled, "main/a", &dora));
-    assert_false(settled_jobs_drop_foreign(&settled, "main/a", &dora));
+    assert_false(settled_jobs_mark_foreign(&settled, "main/each", &dora, 1000));
+    assert_true(settled_jobs_mark_foreign(&settled, "main/a", &dora, 1000));
+    assert_false(settled_jobs_has(&settled, "main/a", &two));
+    assert_true(settled_jobs_mark_foreign(&settled, "main/a", &dora, 2000));
+    assert_int_equal(settled_jobs_find(&settled, "main/a")->stale_ms, 1000);
     settled_jobs_deinit(&settled);
 }
 
