@@ -34,18 +34,6 @@ static bool has_all_due_times(const struct job *job, const struct ledger_claim *
     return true;
 }
 
-// Returns the age from which a claim is deferred, or INT64_MAX if it is needed now. A takeover reply has old
-// claims because they are open. The claim of an event or a request keeps it from starting a second run.
-static int64_t defer_after_ms(const struct job *job, const struct ledger_claim *claim,
-                              enum late_claims_source source)
-{
-    if (source == LATE_CLAIMS_LIVE && job->ownership.role == OWNER_STATE_TAKING)
-        return INT64_MAX;
-    if (!hash_is_zero(&claim->occurrence.cause))
-        return ATTEMPTS_CAUSE_KEEP_MS;
-    return source == LATE_CLAIMS_CATCH_UP ? LATE_CLAIMS_LATE_MS : LATE_CLAIMS_OLD_MS;
-}
-
 bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum late_claims_source source)
 {
@@ -58,9 +46,9 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     if ((source == LATE_CLAIMS_LIVE && claim->at_ms > wall_ms - LATE_CLAIMS_LATE_MS) ||
         has_all_due_times(job, claim))
         return false;
-    int64_t after_ms = defer_after_ms(job, claim, source);
-    if (!ingest->self->is_ready || after_ms == INT64_MAX || claim->at_ms > wall_ms - after_ms ||
-        row_last_due_ms(row) > wall_ms) {
+    // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
+    int64_t after_ms = hash_is_zero(&claim->occurrence.cause) ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
+    if (source == LATE_CLAIMS_LIVE || claim->at_ms > wall_ms - after_ms || row_last_due_ms(row) > wall_ms) {
         job->late.needs_outcomes = true;
         return false;
     }

@@ -5,8 +5,10 @@
 // catch-up, its result still to come. Every claim that looks open makes the owner repeat its takeover and is
 // listed in all later takeovers. So the disk, which has the whole history, decides what is open:
 //
-// - An old claim for due times that are not in the table is stored but "deferred". Once no catch-up is
-//   running, one query returns the job's claims that have no outcome on disk, and only those enter the table.
+// - A claim from a catch-up, for past due times that are not in the table, is stored but "deferred". After
+// the
+//   catch-up, one query returns the job's claims that have no outcome on disk, and only those enter the
+//   table.
 // - After any other late claim, the outcomes of the table's unfinished due times are read from disk.
 // - A node that is not a replica receives a job's claims, in records shared with other jobs, but not its
 //   results. It defers such claims too, until it becomes a replica or the owner.
@@ -24,7 +26,6 @@ struct job;
 
 enum {
     LATE_CLAIMS_LATE_MS = 2000,          // a claim that arrives this long after it was signed is late
-    LATE_CLAIMS_OLD_MS = 60 * 1000,      // age from which a claim is deferred even outside a catch-up
     LATE_CLAIMS_FOREIGN_MS = 120 * 1000, // how long a node that is not a replica keeps a claim open
     LATE_CLAIMS_RANK_MS = 10 * 1000,     // interval for checking whether this node is a replica
 };

@@ -29,7 +29,14 @@ static void replica_sets_are_compared_ignoring_order(void **state)
     assert_false(settled_jobs_has(&settled, "main/b", &one));
     assert_false(settled_jobs_mark_moved(&settled, "main/a", &swapped, 1000));
     assert_true(settled_jobs_mark_moved(&settled, "main/a", &other, 1000));
-    assert_int_equal(settled.count, 0);
+    assert_false(settled_jobs_has(&settled, "main/a", &one));
+    assert_false(settled_jobs_has(&settled, "main/a", &other));
+    settled_jobs_add_recent(&settled, "main/a", &other); // stand-ins do not replace the earlier replicas
+    assert_true(settled_jobs_has(&settled, "main/a", &other));
+    assert_false(settled_jobs_has(&settled, "main/a", &one));
+    settled_jobs_add_recent(&settled, "main/a", &one);
+    assert_true(settled_jobs_has(&settled, "main/a", &one));
+    assert_false(settled_jobs_has(&settled, "main/a", &other));
     settled_jobs_deinit(&settled);
 }
 

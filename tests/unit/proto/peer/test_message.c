@@ -116,8 +116,11 @@ static void takeover_of_many_jobs_is_split_into_messages(void **state)
         assert_in_range(body.size, 1, LIMIT_STREAM_FRAME_SIZE_MAX);
         assert_int_equal(message_takeover_decode(buffer_view(&body), &arena, &take), 0);
         assert_int_equal(take.count, written);
-        for (size_t i = 0; i < written; i++)
-            assert_memory_equal(&take.jobs[i], &jobs[at + i], sizeof jobs[0]);
+        for (size_t i = 0; i < written; i++) {
+            assert_memory_equal(&take.jobs[i], &jobs[at + i],
+                                offsetof(struct message_takeover_job, open_causes));
+            assert_int_equal(take.jobs[i].open_causes.size + take.jobs[i].finished.size, 0);
+        }
         at += written;
         arena_deinit(&arena);
         buffer_deinit(&body);
@@ -134,7 +137,7 @@ static void too_many_open_ranges_are_rejected(void **state)
     struct arena arena = {0};
     struct message_takeover take;
     message_takeover_encode(&job, 1, &body);
-    size_t open_count_at = body.size - sizeof job.open - 1;
+    size_t open_count_at = body.size - 4 - 4 - sizeof job.open - 1; // two empty lists follow
     assert_int_equal(body.data[open_count_at], MESSAGE_RANGE_MAX);
     body.data[open_count_at]++;
     for (size_t i = 0; i < sizeof job.open[0]; i++)
