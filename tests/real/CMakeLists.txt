@@ -17,3 +17,5 @@ endforeach()
 # This test demands that a job with a period of 1 s misses no due time while it moves between nodes. The catch-up
 # window of such a job is 1 s, so other tests must not stall the machine meanwhile.
 set_tests_properties(real.takeover PROPERTIES RUN_SERIAL TRUE)
+# This test demands that a failover ends within 15 s. It excuses stalls of the machine, but cannot see a steady overload.
+set_tests_properties(real.chaos PROPERTIES RUN_SERIAL TRUE)
