@@ -224,16 +224,22 @@ uint64_t members_interval_ms(const struct members_node *node)
     return MIN_OF(node->probe_interval_ms, (uint32_t)MEMBERS_INTERVAL_MS_MAX);
 }
 
-bool members_address(const struct members_node *node, struct address *ret_address)
+bool members_next_address(const struct members_node *node, struct address *ret_address)
 {
     size_t count =
         node->address_count +
         (node->source.ip_size && !address_is_among(&node->source, node->addresses, node->address_count));
-    if (!node->reached.ip_size && !count)
+    if (!count)
         return false;
-    size_t next = count ? node->attempts % count : 0;
-    *ret_address = node->reached.ip_size        ? node->reached
-                   : next < node->address_count ? node->addresses[next]
-                                                : node->source;
+    size_t next = node->attempts % count;
+    *ret_address = next < node->address_count ? node->addresses[next] : node->source;
+    return true;
+}
+
+bool members_address(const struct members_node *node, struct address *ret_address)
+{
+    if (!node->reached.ip_size)
+        return members_next_address(node, ret_address);
+    *ret_address = node->reached;
     return true;
 }

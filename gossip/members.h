@@ -180,5 +180,7 @@ uint64_t members_interval_ms(const struct members_node *node);
 // Picks the address to send to: the one that last answered, else each known address in turn. Returns false if
 // there is none.
 bool members_address(const struct members_node *node, struct address *ret_address);
+// Like members_address(), but ignores which address answered last.
+bool members_next_address(const struct members_node *node, struct address *ret_address);
 
 #endif

@@ -88,7 +88,7 @@ void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, c
 {
     struct probe_pending *pending = find_target(probe, target);
     if (pending && !address_equal(&pending->pinged[0], address) &&
-        !(pending->is_indirect && address_equal(&pending->pinged[1], address)))
+        !(pending->is_repeated && address_equal(&pending->pinged[1], address)))
         pending_drop(probe, pending);
 }
 
@@ -192,11 +192,20 @@ static bool is_busy(struct probe *probe, const struct node_id *target, uint64_t 
     return false;
 }
 
+// Gets the address for the first ping of a probe. A probe that another route answers ends before the ping is
+// repeated elsewhere, so once datagrams have stopped working, the member's addresses take turns here.
+static bool first_address(const struct members_node *node, struct address *ret_address)
+{
+    if (node->route.datagram_misses == ROUTES_MISS_COUNT && members_next_address(node, ret_address))
+        return true;
+    return members_address(node, ret_address);
+}
+
 void probe_start(struct probe *probe, struct members_node *node, enum probe_kind kind, struct probe_time time,
                  const struct address *at)
 {
     struct address address = at ? *at : (struct address){0};
-    if (members_is_self(probe->members, node) || (!at && !members_address(node, &address)) ||
+    if (members_is_self(probe->members, node) || (!at && !first_address(node, &address)) ||
         is_busy(probe, &node->id, time.now_ms) || probe->pending_count == PROBE_PENDING_COUNT_MAX)
         return;
     struct probe_pending *pending = APPEND(probe->pending, probe->pending_count, probe->pending_capacity);
@@ -225,7 +234,9 @@ static void ping_again(struct probe *probe, struct probe_pending *pending, const
     if (!address.ip_size)
         address = pending->pinged[0];
     pending->pinged[1] = address;
-    pending->small_sequence = probe_next_sequence(probe);
+    if (!pending->is_repeated)
+        pending->small_sequence = probe_next_sequence(probe);
+    pending->is_repeated = true;
     struct probe_action *action = action_add(probe, pending, PROBE_PING);
     action->address = address;
     action->sequence = pending->small_sequence;
@@ -242,6 +253,14 @@ void probe_stream(struct probe *probe, const struct node_id *target, uint64_t no
 static void start_indirect(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
 {
     const struct members_node *node = members_find(probe->members, &pending->target);
+    // A large ping is first repeated alone. An ack by another route could overtake that of the small ping,
+    // and a small MTU would then look like a path without datagrams.
+    if (node && node->answered && pending->is_large && !pending->is_repeated &&
+        !node->route.datagram_misses) {
+        pending->deadline_ms = now_ms + probe_timeout_ms(probe, node);
+        ping_again(probe, pending, node);
+        return;
+    }
     pending->is_indirect = true;
     uint64_t wait_ms = node ? indirect_ms(probe, node, now_ms) : 0;
     pending->deadline_ms = now_ms + wait_ms;
@@ -449,7 +468,7 @@ void probe_mark_large(struct probe *probe, uint32_t sequence)
 static struct probe_pending *find_repeated(const struct probe *probe, uint32_t sequence)
 {
     for (size_t i = 0; i < probe->pending_count; i++)
-        if (probe->pending[i].is_indirect && probe->pending[i].small_sequence == sequence)
+        if (probe->pending[i].is_repeated && probe->pending[i].small_sequence == sequence)
             return &probe->pending[i];
     return NULL;
 }

@@ -50,6 +50,7 @@ struct probe_pending {
     uint32_t sequence, small_sequence; // sequence numbers of the first ping and of the retry
     bool is_large;                     // the first ping exceeded PACKET_SMALL_SIZE_MAX
     bool is_indirect;     // the direct ping has timed out, and other members were asked to ping the target
+    bool is_repeated;     // a small ping has been sent as well
     uint64_t streamed_ms; // time of the ping over a stream, or 0 if none was sent
     uint64_t sent_ms;
     int64_t sent_wall_ms;

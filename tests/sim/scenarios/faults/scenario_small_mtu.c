@@ -71,6 +71,7 @@ static void larger_mtu_is_detected(void **state)
         sim_run(sim, i % 4 == 3 ? SECONDS(10) : 0);
     }
     assert_int_not_equal(node->small_mtu_ms, 0);
+    assert_int_equal(node->route.datagram_misses, 0);
     sim->net->datagram_max = LIMIT_DATAGRAM_SIZE_MAX;
     sim_run(sim, DETECTOR_SMALL_MTU_MS + SECONDS(30));
     assert_int_equal(node->small_mtu_ms, 0);
