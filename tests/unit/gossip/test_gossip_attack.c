@@ -59,8 +59,17 @@ static void single_accuser_gets_the_maximum_timeout(void **state)
     support_fleet_inject(fleet, 0, 1, buffer_view(&forged));
     const struct members_node *victim = support_fleet_view(fleet, 1, 4);
     assert_int_equal(victim->state, MEMBERS_SUSPECT);
-    struct timers_entry timer = victim->timer;
-    assert_int_equal(timer.due_ms, victim->state_ms + SUSPICION_MAX_FACTOR * suspicion_minimum_ms(5));
+    // Only the clock of node 1 runs on. Its outputs are discarded, so it signs no suspicion of its own.
+    struct gossip *gossip = fleet->nodes[1].gossip;
+    struct gossip_output output;
+    const uint64_t since_ms = victim->state_ms;
+    for (uint64_t ms = since_ms; victim->state == MEMBERS_SUSPECT && ms < since_ms + 60000; ms++) {
+        gossip_advance(gossip, ms, (int64_t)ms, 0);
+        while (gossip_next_output(gossip, &output))
+            continue;
+    }
+    assert_int_equal(victim->state, MEMBERS_DEAD);
+    assert_int_equal(victim->state_ms, since_ms + SUSPICION_MAX_FACTOR * suspicion_minimum_ms(5));
     buffer_deinit(&forged);
     support_fleet_free(fleet);
 }
