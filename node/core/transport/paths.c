@@ -63,6 +63,16 @@ static bool is_recent(const struct net *net, uint64_t at_ms, uint64_t within_ms)
     return at_ms && net->self->now_ms - at_ms < within_ms;
 }
 
+struct node_id paths_known_relay(const struct net *net, const struct node_id *node)
+{
+    const struct path *path = paths_find(net, node);
+    struct node_id relay = {0};
+    if (path && !node_id_is_zero(&path->via) && fleet_is_counted(net->fleet, &path->via))
+        return path->via;
+    (void)gossip_relay_hint(net->fleet->gossip, node, &relay);
+    return relay;
+}
+
 // --- the three ways ---
 
 // Returns the connection that this node is opening to `node`, or NULL.
@@ -125,9 +135,9 @@ static void run_round(struct net *net, struct path *path)
     const unsigned round = path->round++;
     path->tried_ms = net->self->now_ms;
     path->round_ms = net->self->now_ms + (round < ROUND_RELAY ? PATHS_STAGGER_MS : PATHS_ROUND_MS);
-    if (round == ROUND_DIAL && !node_id_is_zero(&path->via) && may_use_relay(path) &&
-        fleet_is_counted(net->fleet, &path->via))
-        (void)relay_open(net, &path->node, &path->via);
+    const struct node_id relay = paths_known_relay(net, &path->node);
+    if (round == ROUND_DIAL && !node_id_is_zero(&relay) && may_use_relay(path))
+        (void)relay_open(net, &path->node, &relay);
     if (is_dial_only(net, &path->node))
         return;
     if (!is_recent(net, path->dialed_ms, PATHS_STAGGER_MS))
@@ -292,6 +302,11 @@ void paths_on_closed(struct net *net, const struct link *link)
     struct path *path = paths_find(net, &link->node);
     if (!links_is_relayed(link) && link->is_open)
         paths_wake(net, net->self->now_ms); // links that were relayed over this one must be closed
+    struct node_id hint;
+    if (path && links_is_relayed(link) && !links_is_open(net, &link->node) &&
+        gossip_relay_hint(net->fleet->gossip, &link->node, &hint))
+        path->via =
+            (struct node_id){0}; // nothing redials the node now, but probes notice when the route changes
     if (!path || !links_is_dialing(link))
         return;
     path->failed_ms = net->self->now_ms;
@@ -353,17 +368,32 @@ uint64_t paths_unreachable_ms(const struct net *net, const struct node_id *node)
     return net->self->now_ms - path->unreachable_ms;
 }
 
+// Returns the relay that a message to the node would take, or zero.
+static struct node_id expected_relay(const struct net *net, const struct node_id *node)
+{
+    if (node_id_equal(node, &net->self->id) || links_find_working(net, node, true))
+        return (struct node_id){0};
+    const struct node_id known = paths_known_relay(net, node);
+    if (!node_id_is_zero(&known) || !net->fleet->is_outbound_only ||
+        !fleet_is_outbound_only(net->fleet, node))
+        return known;
+    // Datagrams can pass between two firewalls, so probes do not show that a link needs a relay.
+    AUTO_FREE struct node_id *ids = NULL;
+    return relay_rank(net, node, &ids) ? ids[0] : known;
+}
+
 void paths_show(const struct net *net, struct control_member *member)
 {
     const struct path *path = paths_find(net, &member->node);
+    const struct node_id relay = expected_relay(net, &member->node);
     member->via = "";
     if (member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT) {
         member->path = CONTROL_PATH_UNKNOWN;
     } else if (!member->self && paths_unreachable_ms(net, &member->node) >= PATHS_QUEUE_MS) {
         member->path = CONTROL_PATH_UNREACHABLE;
-    } else if (path && !node_id_is_zero(&path->via) && !links_find_working(net, &member->node, true)) {
+    } else if (!node_id_is_zero(&relay)) {
         member->path = CONTROL_PATH_RELAYED;
-        member->via = fleet_node_name(net->fleet, &path->via);
+        member->via = fleet_node_name(net->fleet, &relay);
     } else {
         // A node that has had to dial back needs a few seconds to test and announce that it is outbound-only.
         bool is_outbound_only = fleet_is_outbound_only(net->fleet, &member->node) ||

@@ -7,9 +7,9 @@
 //   250 ms   dial back  ask the node by datagram to connect to us, which passes a firewall or NAT on its side
 //   500 ms   relay      open links through other nodes (relayed_links.h), a few more in every round
 //
-// A way that is known to be needed starts at once: the relay that worked last, or the dial-back for a node
-// that announces that it is outbound-only (reachability.h). An offline node is only dialled, so that it
-// causes no other traffic.
+// A way that is known to be needed starts at once: the relay that links or probes used last, or the dial-back
+// for a node that announces that it is outbound-only (reachability.h). An offline node is only dialled, so
+// that it causes no other traffic.
 //
 // Both ends of a relayed link dial each other, at once and then with exponential backoff. A relayed link is
 // therefore also a request to dial back, and a direct link takes over as soon as one is possible.
@@ -74,6 +74,9 @@ void paths_deinit(struct paths *paths);
 struct path *paths_find(const struct net *net, const struct node_id *node); // NULL if never used
 struct path *paths_get(struct net *net, const struct node_id *node); // the node must be in the directory
 
+// Returns the live node through which `node` is reached while it has no direct link: the relay of its last
+// link, or else the one through which it answers probes. Returns zero if no relay is known to be needed.
+struct node_id paths_known_relay(const struct net *net, const struct node_id *node);
 // Returns for how long this node has been trying every path to `node` without success. Returns 0 if a link
 // works, or if nothing has been sent to the node for PATHS_PAUSE_MS.
 uint64_t paths_unreachable_ms(const struct net *net, const struct node_id *node);

@@ -30,11 +30,12 @@ struct candidate {
 
 static enum evidence evidence_for(const struct net *net, const struct node_id *id, const struct node_id *node)
 {
-    const struct path *to_node = paths_find(net, node), *path = paths_find(net, id);
+    const struct path *path = paths_find(net, id);
+    const struct node_id to_node = paths_known_relay(net, node), to_id = paths_known_relay(net, id);
     const struct link *link = links_find_working(net, id, true);
-    if (!link && path && (path->failed_ms || !node_id_is_zero(&path->via)))
+    if (!link && ((path && path->failed_ms) || !node_id_is_zero(&to_id)))
         return DIAL_FAILED;
-    if (to_node && node_id_equal(&to_node->via, id))
+    if (node_id_equal(&to_node, id))
         return WORKED_FOR_NODE;
     if (node_id_equal(&net->paths.last_relay, id) && !node_id_equal(node, &net->self->id))
         return WORKED_FOR_OTHERS;
@@ -53,8 +54,9 @@ static struct candidate describe(const struct net *net, const struct node_id *id
     const struct node_id pair[] = {*node, *id};
     const struct hash hash = hash_tagged("katydid/1 relay", bytes_of(pair, sizeof pair));
     struct candidate candidate = {*id, evidence_for(net, id, node), bytes_load(hash.b, sizeof(uint64_t))};
+    const struct path *path = paths_find(net, id);
     if (candidate.evidence == DIAL_FAILED)
-        candidate.order = paths_find(net, id)->failed_ms; // these take turns
+        candidate.order = path ? path->failed_ms : 0; // these take turns
     return candidate;
 }
 

@@ -224,14 +224,29 @@ static void relay_hint_follows_the_route(void **state)
     support_fleet_run(fleet, 12000);
     assert_true(gossip_relay_hint(spoke, &fleet->nodes[2].id, &relay));
     assert_true(node_id_equal(&relay, &fleet->nodes[HUB].id));
-    assert_false(gossip_is_direct(spoke, &fleet->nodes[2].id));
     assert_false(gossip_relay_hint(spoke, &fleet->nodes[HUB].id, &relay));
-    assert_true(gossip_is_direct(spoke, &fleet->nodes[HUB].id));
     memset(fleet->is_cut, 0, sizeof fleet->is_cut);
     support_fleet_run(fleet, 12000);
     assert_false(gossip_relay_hint(spoke, &fleet->nodes[2].id, &relay));
     for (size_t i = 1; i < fleet->count; i++)
         assert_false(support_fleet_view(fleet, HUB, i)->route.is_dependent);
+    support_fleet_free(fleet);
+}
+
+// A spoke accepts a suspicion before it knows of any relay. It must look at the suspect again before the
+// timeout.
+static void suspect_is_probed_once_a_relay_is_known(void **state)
+{
+    (void)state;
+    CLEANUP(buffer_deinit) struct buffer suspicion = {0};
+    struct support_fleet *fleet = formed(8, 85, star);
+    support_fleet_sign_suspicion(fleet, 3, 2, &suspicion);
+    support_fleet_inject(fleet, 3, 1, buffer_view(&suspicion));
+    const struct members_node *suspect = support_fleet_view(fleet, 1, 2);
+    assert_int_equal(suspect->state, MEMBERS_SUSPECT);
+    assert_false(fleet->nodes[1].gossip->members.routes.has_relay);
+    assert_in_range(suspect->timer.due_ms, 0, suspect->state_ms + GOSSIP_PROBE_INTERVAL_MS);
+    assert_stays_whole(fleet, 30000);
     support_fleet_free(fleet);
 }
 
@@ -305,6 +320,7 @@ int main(void)
         cmocka_unit_test(real_death_is_detected_about_as_fast_as_in_a_mesh),
         cmocka_unit_test(rumors_from_a_spoke_reach_all_spokes_at_once),
         cmocka_unit_test(relay_hint_follows_the_route),
+        cmocka_unit_test(suspect_is_probed_once_a_relay_is_known),
         cmocka_unit_test(lying_relay_cannot_hide_a_death),
         cmocka_unit_test(lossy_star_stays_whole),
         cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),

@@ -76,6 +76,7 @@ static void new_job_starts_although_its_replicas_cannot_be_dialled(void **state)
     (void)state;
     for (enum sim_firewall_kind kind = SIM_FIREWALL_DROP; kind <= SIM_FIREWALL_SYMMETRIC_NAT; kind++) {
         struct sim *sim = scenario_begin(kind, 5, START);
+        sim_run(sim, 2 * LINKS_IDLE_MS); // a link from the fleet's start would outlast a new firewall
         for (size_t i = 1; i < 5; i++)
             sim_firewall_set(sim->nodes[i], kind);
         sim_run(sim, MINUTES(11));
@@ -150,6 +151,26 @@ static void thirty_spokes_reach_each_other_through_the_hub(void **state)
         assert_all_answer(sim->nodes[i]);
     for (size_t i = 1; i < COUNT; i++)
         assert_string_equal(path_of(sim, 0, i).via, i == HUB ? "" : "n18");
+    scenario_end(sim);
+}
+
+static void quiet_fleet_shows_its_current_paths(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 5, START);
+    sim_net_star(sim, 3);
+    sim_node_power_cut(sim->nodes[0]);
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(15));
+    for (size_t i = 0; i < 5 * 5; i++) {
+        const size_t from = i / 5, to = i % 5;
+        assert_int_equal(sim->nodes[from]->core->net.links.count, 0);
+        assert_string_equal(path_of(sim, from, to).via, from == to || from == 3 || to == 3 ? "" : "n4");
+    }
+    sim_net_heal_all(sim);
+    sim_run(sim, SECONDS(15));
+    for (size_t i = 0; i < 5 * 5; i++)
+        assert_int_equal(path_of(sim, i / 5, i % 5).path, CONTROL_PATH_DIRECT);
     scenario_end(sim);
 }
 
@@ -233,6 +254,7 @@ int main(void)
         cmocka_unit_test(node_behind_nat_stays_reachable_while_the_fleet_is_quiet),
         cmocka_unit_test(relay_bridges_a_missing_wire_until_it_is_back),
         cmocka_unit_test(thirty_spokes_reach_each_other_through_the_hub),
+        cmocka_unit_test(quiet_fleet_shows_its_current_paths),
         cmocka_unit_test(failover_is_hardly_slower_with_an_outbound_only_replica),
         cmocka_unit_test(quiet_fleet_with_direct_links_uses_no_connections),
         cmocka_unit_test(upstream_result_that_arrives_too_late_is_recorded_as_missed),
