@@ -431,6 +431,20 @@ static bool is_reached(const struct gossip *gossip, const struct address *addres
     return false;
 }
 
+// Returns true if datagrams have had time to find the node at a seed address, and have not. Probes fall back
+// to a stream too, but only for members whose address is known.
+static bool is_unidentified(const struct gossip *gossip, const struct address *seed)
+{
+    const struct members *members = &gossip->members;
+    if (gossip->now_ms < gossip->started_ms + ROUTES_NO_DATAGRAM_MS ||
+        members_live_count(members) + members->in_state[MEMBERS_LEFT] >= gossip->admitted_count)
+        return false;
+    for (size_t i = 0; i < members->count; i++)
+        if (address_is_among(seed, members->nodes[i]->addresses, members->nodes[i]->address_count))
+            return false;
+    return true;
+}
+
 // Occasionally contacts a seed address, even when no probe has failed, to detect an unnoticed partition.
 static void contact_seed(struct gossip *gossip)
 {
@@ -439,7 +453,9 @@ static void contact_seed(struct gossip *gossip)
         return;
     const struct address *seed = &gossip->seeds[gossip->seed_next++ % gossip->seed_count];
     if (!is_reached(gossip, seed))
-        outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT, .address = *seed});
+        outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT,
+                                                             .address = *seed,
+                                                             .over_stream = is_unidentified(gossip, seed)});
 }
 
 // Returns true if this node has just joined and its member list still lacks some admitted nodes, which may

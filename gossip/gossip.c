@@ -542,13 +542,6 @@ bool gossip_relay_hint(const struct gossip *gossip, const struct node_id *member
     return relay != NULL;
 }
 
-bool gossip_is_direct(const struct gossip *gossip, const struct node_id *member)
-{
-    const struct members_node *node = members_find(&gossip->members, member);
-    return node && members_is_trusted(node) && node->answered &&
-           routes_kind_of(&gossip->members, node) != ROUTES_RELAY;
-}
-
 bool gossip_is_lossy(const struct gossip *gossip)
 {
     return routes_is_lossy(&gossip->members.routes, gossip->now_ms);

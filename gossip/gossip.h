@@ -144,9 +144,9 @@ void gossip_flood(struct gossip *gossip);
 bool gossip_is_flooded(const struct gossip *gossip);
 
 enum gossip_output_kind {
-    GOSSIP_SEND,           // encrypt `data` for `node` and send it to `address` or over the stream
-    GOSSIP_CONTACT,        // connect to the seed at `address`; call gossip_add_contact if it answers
-    GOSSIP_SIGN_ALIVE,     // sign an alive record with `incarnation` and pass it to gossip_add_alive
+    GOSSIP_SEND,       // encrypt `data` for `node` and send it to `address` or over the stream
+    GOSSIP_CONTACT,    // call the seed at `address`, also by stream if `over_stream`; then gossip_add_contact
+    GOSSIP_SIGN_ALIVE, // sign an alive record with `incarnation` and pass it to gossip_add_alive
     GOSSIP_SIGN_SUSPICION, // sign `suspicion` and pass it to gossip_add_suspicion
     GOSSIP_DELIVER, // `node` gossiped `data` of `class`; if it is a membership record, verify and add it
     GOSSIP_CHANGED, // member `node` has changed or was removed
@@ -182,8 +182,6 @@ uint64_t gossip_vouch_ms(const struct gossip *gossip, const struct members_node 
 // Returns true if `member` answers this node's probes only through another member, and sets *ret_relay to
 // that member, which is then live. Returns false if the direct path works or no relay is known.
 bool gossip_relay_hint(const struct gossip *gossip, const struct node_id *member, struct node_id *ret_relay);
-// Returns true if `member` is alive and answers this node's probes without a relay, by datagram or stream.
-bool gossip_is_direct(const struct gossip *gossip, const struct node_id *member);
 // Returns true if probes have recently needed retries, so that replies over streams may be seconds late.
 bool gossip_is_lossy(const struct gossip *gossip);
 bool gossip_is_settled(const struct gossip *gossip);

@@ -234,6 +234,8 @@ static void perform(struct core *core, const struct gossip_output *output)
         return;
     case GOSSIP_CONTACT:
         discovery_beacon(&core->net, &output->address);
+        if (output->over_stream)
+            links_identify(&core->net, &output->address);
         return;
     case GOSSIP_SIGN_ALIVE:
         sign_alive(core, output->incarnation);

@@ -324,6 +324,8 @@ static const struct directory_node *find_with_key(const struct core *core, const
 // was only a test.
 static bool confirm_outgoing(struct core *core, struct link *link, const struct public_key *remote)
 {
+    if (node_id_is_zero(&link->node))
+        discovery_on_key(&core->net, &link->dialed, remote);
     const struct directory_node *node = find_with_key(core, &link->node, remote);
     if (!node || node->is_revoked)
         return false;

@@ -10,6 +10,8 @@
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/net.h"
 
+#include <string.h>
+
 // Returns true if no peer answers although the directory lists some that have not left or been expelled.
 static bool is_alone(const struct net *net)
 {
@@ -69,6 +71,17 @@ static void send_beacon(struct net *net, const struct address *address, bool is_
 void discovery_beacon(struct net *net, const struct address *address)
 {
     send_beacon(net, address, is_alone(net));
+}
+
+// A node that has registered a copy of another node's key is listed at that node's address too. It could
+// achieve the same by advertising the address.
+void discovery_on_key(struct net *net, const struct address *address, const struct public_key *key)
+{
+    for (size_t i = 0; i < net->peers.count; i++) {
+        const struct datagram_peer *peer = &net->peers.items[i]->datagram;
+        if (memcmp(&peer->key, key, sizeof *key) == 0 && !fleet_is_counted(net->fleet, &peer->id))
+            gossip_add_contact(net->fleet->gossip, &peer->id, address);
+    }
 }
 
 // Collects the ports that peers last used, or our own port if no peer is known. Returns their number.

@@ -10,6 +10,9 @@
 // missing, the fleet as a whole sends one about every 15 s, and after ten minutes one per minute. A
 // single-node fleet also sends one per minute.
 //
+// A node that has just joined knows only the seed addresses from its invite. If beacons to a seed stay
+// unanswered, as they do when UDP is blocked, a stream handshake reveals which node is there.
+//
 // A node restored from an old backup may know none of the current nodes. It cannot reply to them, so they
 // introduce themselves over a stream (datagram_peers.c). Incoming beacons are handled by
 // handlers/address_change.h.
@@ -64,6 +67,9 @@ bool discovery_has_failed(const struct net *net); // true if no peer was found f
 
 // Sends a beacon to `address`, asking any fleet node there to reply.
 void discovery_beacon(struct net *net, const struct address *address);
+// Reports that the listener at `address` has proven in a stream handshake that it holds the datagram key
+// `key`.
+void discovery_on_key(struct net *net, const struct address *address, const struct public_key *key);
 void discovery_broadcast(struct net *net); // broadcasts a beacon on the local networks
 void discovery_reset(struct net *net);     // resets the beacon backoff after an address change
 

@@ -196,6 +196,7 @@ static struct link *open_at(struct net *net, const struct node_id *node, const s
 {
     struct link *link = links_add(net, links_next_id(net), true);
     link->node = *node;
+    link->dialed = *address;
     outbox_stream(&net->self->outbox, EFFECT_STREAM_OPEN, link->id, address, (struct bytes){0});
     return link;
 }
@@ -220,6 +221,14 @@ void links_connect(struct net *net, const struct node_id *node, const struct add
 {
     if (!links_is_open(net, node) && !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node))
         (void)open_at(net, node, address);
+}
+
+void links_identify(struct net *net, const struct address *address)
+{
+    for (size_t i = 0; i < net->links.count; i++)
+        if (net->links.items[i]->is_test && address_equal(&net->links.items[i]->dialed, address))
+            return;
+    open_at(net, &(struct node_id){0}, address)->is_test = true;
 }
 
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)

@@ -28,10 +28,11 @@ enum {
 struct link {
     uint64_t id; // stream id used in effects and events
     struct stream stream;
-    struct node_id node; // zero until an inbound link is authenticated
-    struct address peer; // remote address of an inbound link
-    bool is_connected;   // the underlying transport is connected
-    bool is_open;        // the handshake has completed
+    struct node_id node;   // zero until an inbound link is authenticated, and for links_identify()
+    struct address peer;   // remote address of an inbound link
+    struct address dialed; // remote address of a direct, outbound link
+    bool is_connected;     // the underlying transport is connected
+    bool is_open;          // the handshake has completed
     bool is_inbound;
     bool is_from_member;      // the link is inbound and comes from the address of a known node
     bool is_joining;          // the peer is joining with an invite token (join/join_server.h)
@@ -82,6 +83,8 @@ bool links_send_direct(struct net *net, const struct node_id *node, enum message
                        struct bytes body);
 // Opens a link to the node at `address`, unless a link to it is already open.
 void links_connect(struct net *net, const struct node_id *node, const struct address *address);
+// Dials `address` only to learn which node listens there (discovery_on_key()).
+void links_identify(struct net *net, const struct address *address);
 bool links_is_open(const struct net *net, const struct node_id *node); // true if a handshake has completed
 // Returns the link that is used for the node, which may still be connecting, or NULL if there is none.
 struct link *links_find_node(const struct net *net, const struct node_id *node);

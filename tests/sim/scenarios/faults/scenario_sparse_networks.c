@@ -136,12 +136,66 @@ static void fleet_without_udp_survives_thirty_percent_loss(void **state)
     }
 }
 
+static void fleet_without_udp_forms_and_survives_reboots(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 20; seed < 26; seed++) {
+        struct sim *sim = sim_new(seed, 5, scenario_time("2026-09-22 10:00:00"));
+        sim->net->loss = 1000;
+        sim->net->segment_loss = seed % 2 ? 300 : 0;
+        for (int boot = 0; boot < 3; boot++) {
+            for (size_t i = 0; i < sim->node_count; i++) {
+                if (boot == 2) // the last boot is without a network, so each node gives up on all others
+                    sim_net_isolate(sim, i);
+                sim_node_switch_on(sim->nodes[i]);
+            }
+            sim_run(sim, boot == 2 ? MINUTES(1) : 0);
+            sim_net_heal_all(sim);
+            scenario_wait(sim, scenario_all_connected, NULL, SECONDS(15));
+            run_whole(sim, MINUTES(1), NO_NODE);
+            for (size_t i = 0; i < sim->node_count && boot < 2; i++)
+                sim_node_power_cut(sim->nodes[i]);
+        }
+        scenario_end(sim);
+    }
+}
+
+// Only the jobs of the returning node may move. All others must keep their owner and their epoch.
+static void returning_node_makes_no_owner_retake_its_jobs(void **state)
+{
+    (void)state;
+    enum { JOB_COUNT = COUNT_OF(JOBS) };
+    struct sim *sim = scenario_begin(3, 10, "2026-09-22 10:00:00");
+    sim_net_star(sim, HUB);
+    define_jobs(sim->nodes[HUB], SECONDS(20));
+    run_whole(sim, MINUTES(1), NO_NODE);
+    for (int node = 1; node < (int)sim->node_count; node++) {
+        const struct job *jobs[JOB_COUNT];
+        struct ledger_epoch epochs[JOB_COUNT];
+        run_to_a_pause(sim);
+        for (size_t i = 0; i < JOB_COUNT; i++) {
+            const struct sim_node *owner = scenario_owner(sim, JOBS[i]);
+            const struct job *job = jobs_find(&owner->core->jobs, sim_jobs_find(sim, JOBS[i])->full);
+            jobs[i] = owner == sim->nodes[node] ? NULL : job;
+            epochs[i] = job->ownership.epoch;
+        }
+        reboot(sim, node, SECONDS(15));
+        for (size_t i = 0; i < JOB_COUNT; i++)
+            if (jobs[i] && (jobs[i]->ownership.role != OWNER_STATE_OWNER ||
+                            ledger_epoch_compare(&jobs[i]->ownership.epoch, &epochs[i]) != 0))
+                fail_msg("the return of node %d caused a takeover of %s", node, JOBS[i]);
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hub_with_thirty_spokes_misses_nothing),
         cmocka_unit_test(fleet_behind_nat_stays_whole_while_quiet),
         cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),
+        cmocka_unit_test(fleet_without_udp_forms_and_survives_reboots),
+        cmocka_unit_test(returning_node_makes_no_owner_retake_its_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
