@@ -55,10 +55,6 @@ static bool is_mixed_run(uint64_t seed)
 static uint64_t search(const struct plant *plant, struct seed_batch batch, struct finding *finding)
 {
     uint64_t done = 0, failed, end = batch.first + batch.count;
-    if (plant->found_by)
-        setenv("SIM_NETWORK", "1", 1);
-    else
-        unsetenv("SIM_NETWORK");
     batch.accepts = plant->found_by ? sim_world_is_network_run : is_mixed_run;
     do {
         finding->seed = 0;

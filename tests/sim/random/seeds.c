@@ -93,7 +93,7 @@ static uint64_t count_idle_rules(const struct tally *tally)
     for (size_t i = 0; i < SIM_RULE_COUNT; i++) {
         printf("sim: %12llu times: %s\n", (unsigned long long)tally->rules[i],
                sim_rule_text((enum sim_rule)i));
-        idle += tally->rules[i] == 0 && (i >= SIM_RULE_REPEATED) == (getenv("SIM_NETWORK") != NULL);
+        idle += tally->rules[i] == 0;
     }
     return idle;
 }

@@ -155,8 +155,7 @@ static void mixed_run(struct random_run *world, uint64_t seed, uint64_t random)
 
 bool sim_world_is_network_run(uint64_t seed)
 {
-    (void)seed;
-    return getenv("SIM_NETWORK");
+    return seed % 11 >= 6; // 11 is coprime to the moduli in choose_faults()
 }
 
 struct sim_world_result sim_world_run(uint64_t seed)

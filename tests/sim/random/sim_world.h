@@ -1,7 +1,7 @@
 // sim_world.h - a random run: a fleet with nodes, jobs, operator actions and faults, all generated from a
 // seed.
 //
-// With SIM_NETWORK=1, a seed gives a network run (network_run.h). Otherwise it gives a mixed run, with busy
+// About half of the seeds give a network run (network_run.h). The others give a mixed run, with busy
 // jobs on up to 7 nodes. Each of those enables its own subset of the fault kinds, so some runs have only
 // power cuts and others have everything. Faults are injected for a few minutes. Then everything is repaired
 // and powered on, and the fleet must converge (see sim_world_run).
