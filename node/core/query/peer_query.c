@@ -44,6 +44,7 @@ static void incoming_deinit(struct peer_query_incoming *incoming)
     drop_held(incoming);
     free(incoming->held);
     free(incoming->entries);
+    free(incoming->live);
 }
 
 void peer_query_deinit(struct ingest *ingest)
@@ -178,6 +179,22 @@ static size_t forward_query(struct ingest *ingest, struct answer *answer, const 
     return query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }
 
+// Appends the local runs of `job` ("" for all) that have started and have no result yet. Call when a disk
+// query is submitted: a run that ends while the disk is being read would otherwise seem never to have
+// started.
+static void add_live_runs(const struct ingest *ingest, const char *job, struct answer_live_run **live,
+                          size_t *count)
+{
+    const size_t known = *count;
+    *live = base_resize(*live, known + ingest->runs->count + 1, sizeof **live);
+    for (size_t i = 0; i < ingest->runs->count && *count < LIMIT_RUNNING_COUNT_MAX; i++) {
+        const struct run *run = ingest->runs->items[i];
+        bool has_started = run->state == RUN_RUNNING || (run->state == RUN_ENDED && run->started_ms);
+        if (has_started && (!job[0] || strcmp(job, run->job) == 0) && !FIND_BY(*live, known, run, &run->id))
+            (*live)[(*count)++] = (struct answer_live_run){run->id, run->started_ms};
+    }
+}
+
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
     answer->query = query->query = query_id_new(ingest->self, QUERY_API);
@@ -185,6 +202,8 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     answer_start_timer(ingest->answers, answer);
     answer->unreachable_count = 0;
     answer->live_count = 0;
+    if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))
+        add_live_runs(ingest, query->job, &answer->live, &answer->live_count);
     query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
@@ -382,6 +401,7 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .failed = message->failed,
                                  .wants_end = looks_for_runs(kind)};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
+    add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     // Write the run results that are still buffered in memory, so that the query sees every finished run.
     coalesce_write_all(ingest->runs);
     ledger_flush(ingest->runs);
@@ -510,12 +530,10 @@ bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
     struct message_reply reply = {
         .done = true, .live = live, .live_started_ms = started_ms, .offline = offline};
     reply.offline_count = find_offline(ingest, incoming->job, offline);
-    for (size_t i = 0; i < ingest->runs->count && reply.live_count < COUNT_OF(live); i++) {
-        const struct run *run = ingest->runs->items[i];
-        if (run->state != RUN_RUNNING || (incoming->job[0] && strcmp(incoming->job, run->job) != 0))
-            continue;
-        live[reply.live_count] = run->id;
-        started_ms[reply.live_count++] = run->started_ms;
+    add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
+    for (; reply.live_count < incoming->live_count; reply.live_count++) {
+        live[reply.live_count] = incoming->live[reply.live_count].run;
+        started_ms[reply.live_count] = incoming->live[reply.live_count].started_ms;
     }
     // Send no reply if the disk query failed; the requester then times out and marks its result incomplete
     if (!failed)

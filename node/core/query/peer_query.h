@@ -35,8 +35,10 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     size_t held_count, held_capacity;
     struct message_log_entry *entries; // owned, including texts; event-log entries for the next reply
     size_t entry_count, entry_capacity;
-    size_t held_size; // total bytes in `held` and `entries`
-    struct hash last; // id of the last buffered record; avoids buffering a record twice
+    size_t held_size;             // total bytes in `held` and `entries`
+    struct hash last;             // id of the last buffered record; avoids buffering a record twice
+    struct answer_live_run *live; // owned; the runs that were in progress during the query
+    size_t live_count;
 };
 
 void peer_query_deinit(struct ingest *ingest);

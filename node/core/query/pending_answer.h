@@ -9,8 +9,8 @@
 
 #include "node/core/query/subscriptions.h"
 #include "node/ledger/history_display_rows.h"
-#include "node/ledger/output_chain.h"
 #include "node/ledger/history_end.h"
+#include "node/ledger/output_chain.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -129,7 +129,7 @@ struct answer {
     struct answer_list *list; // owned; used by JOBS requests, and by OWNER requests without a job
 };
 
-struct answer_live_run {
+struct answer_live_run { // a run that has started and has no result yet
     struct run_id run;
     int64_t started_ms;
 };
