@@ -73,8 +73,9 @@ static bool query_items(struct ingest *ingest, struct job *job)
         if (!item)
             return true;
         // The owner gets the records of events and run requests through takeovers and anti-entropy
-        if (open_is_range(item) || !is_owner(job) ||
-            evidence_at(ingest->jobs, job, item->first_ms) != EVIDENCE_AWAITED)
+        if (open_is_range(item) ||
+            (is_owner(job) ? evidence_at(ingest->jobs, job, item->first_ms) != EVIDENCE_AWAITED
+                           : ingest->self->wall_ms >= item->query_ms))
             send_query(ingest, job, item, slot);
     }
     ingest->settlement.has_backlog = true;
@@ -120,6 +121,10 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
     bool is_found = false;
     for (size_t i = 0; i < answer->history.count; i++)
         is_found |= strcmp(answer->history.items[i].job, job->name) == 0;
+    // If it has not run, a former owner can only wait for it to run or expire. The wait doubles with the age
+    // of the cause, whatever prompts the reviews.
+    if (state == EVIDENCE_KNOWN)
+        item->query_ms = MIN_OF(2 * ingest->self->wall_ms - item->first_ms, item->last_ms + GRACE_MS);
     if (!is_found && state == EVIDENCE_ABANDONED)
         schedule_close(ingest->schedule, job, &key, LEDGER_LOST,
                        reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job)).packed);

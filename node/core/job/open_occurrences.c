@@ -115,7 +115,7 @@ void open_load(struct jobs *jobs, const char *key, struct bytes value)
     struct open_occurrences *open = get_list(job);
     for (size_t i = 0; i < value.size / ITEM_SIZE; i++) {
         struct open_item *item = APPEND(open->items, open->count, open->capacity);
-        item->schedule_version = reader_u64(&reader);
+        *item = (struct open_item){.schedule_version = reader_u64(&reader)};
         item->trigger = (uint16_t)reader_u64(&reader);
         reader_copy(&reader, item->cause.b, sizeof item->cause.b);
         item->first_ms = (int64_t)reader_u64(&reader);

@@ -33,6 +33,7 @@ struct open_item { // a range of one trigger's due times, or one event or run re
     struct hash cause; // zero for a range
     // Unix times: the first and last due time, or when the cause arose and when it expires
     int64_t first_ms, last_ms;
+    int64_t query_ms; // Unix time before which a former owner does not query the cause again; not stored
 };
 
 struct open_occurrences {

@@ -73,13 +73,26 @@ void dependency_trigger_forget_drops(const struct schedule *schedule, struct tri
         (void)jobs_set_warning(state, "");
 }
 
-// Starts the run unless it is rate-limited. `upstream` is the job that triggered it, or NULL for a fan-in.
+static int64_t window_ms(const struct schedule *schedule, const struct job *job)
+{
+    int64_t within_ms = misfire_catch_up_ms(jobs_definition(schedule->jobs, job), COMPLETIONS_WINDOW_MS);
+    return within_ms ? within_ms : 60 * 1000;
+}
+
+// Starts the run unless it is rate-limited or may have run elsewhere. `upstream` is the job that triggered
+// it, or NULL for a fan-in, and the last upstream run ended at `ended_ms`.
 static void fire(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                 const char *upstream)
+                 const char *upstream, int64_t ended_ms)
 {
     if (attempts_find(&job->attempts, key))
         return;
     struct budget budget = budget_of(schedule, job, key, upstream);
+    // One skip record accounts for all results that the limit drops. They never get a record of their own, so
+    // listing them as open would have every later owner search the fleet for them.
+    const bool is_accounted_for = budget.started >= COMPLETIONS_PER_HOUR && budget.is_reported;
+    if (!is_accounted_for &&
+        open_hold_cause(schedule->jobs, job, key, ended_ms, ended_ms + window_ms(schedule, job)))
+        return;
     if (budget.started < COMPLETIONS_PER_HOUR) {
         (void)schedule_fire(schedule, job, key->trigger, &key->cause);
         return;
@@ -91,12 +104,6 @@ static void fire(struct schedule *schedule, struct job *job, const struct attemp
     schedule_close(schedule, job, key, LEDGER_SKIPPED, reason.packed);
     outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
                   reason_text(reason.packed).text);
-}
-
-static int64_t window_ms(const struct schedule *schedule, const struct job *job)
-{
-    int64_t within_ms = misfire_catch_up_ms(jobs_definition(schedule->jobs, job), COMPLETIONS_WINDOW_MS);
-    return within_ms ? within_ms : 60 * 1000;
 }
 
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
@@ -163,10 +170,8 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
             blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
             continue;
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
-        const int64_t ended_ms = last_end_ms(view, &found);
-        if (open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job)))
-            continue;
-        fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job);
+        fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job,
+             last_end_ms(view, &found));
     }
 }
 
