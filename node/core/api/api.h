@@ -7,6 +7,7 @@
 #define NODE_CORE_API_API_H
 
 #include "node/calendar/text/trigger_text.h"
+#include "node/core/job/jobs.h"
 #include "proto/local/control_protocol.h"
 
 struct answer;
@@ -81,22 +82,25 @@ void api_clock_trusted(struct api *api, struct answer *answer);
 void api_backup(struct api *api, uint64_t client, const struct control_request *request);
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row);
 
+// api_job_state.c
+struct api_job_state {   // a job's state, from local data and the owner's latest reply
+    const char *problem; // packed error or warning about the job (proto/reason/reason.h), or NULL
+    struct job_last last;
+    bool is_paused, needs_attention;
+};
+struct api_job_state api_job_state(const struct api *api, const struct job *job);
+// Returns true if the job's owner is online but did not answer the request's query. A job that runs on every
+// node has an owner on each.
+bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job);
+
 // api_jobs.c
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request);
 void api_job(struct api *api, uint64_t client, const struct control_request *request);
 void api_job_done(struct api *api, struct answer *answer);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
-struct api_job_state {   // a job's state, from local data and the owner's latest reply
-    const char *problem; // packed error or warning about the job (proto/reason/reason.h), or NULL
-    bool is_paused, needs_attention;
-};
-struct api_job_state api_job_state(const struct api *api, const struct job *job);
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
 // Each of these functions sends one row of a job listing to the client.
 void api_job_reply(struct api *api, const struct answer *answer, const struct job *job);
-// Returns true if the job's owner is online but did not answer the request's query. A job that runs on every
-// node has an owner on each.
-bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job);
 // Sends a row for a changed job, without its owner and status
 void api_job_changed_reply(struct api *api, uint64_t client, const char *name);
 void api_owner_reply(struct api *api, uint64_t client, const struct job *job, const struct owner_rank *rank);

@@ -75,16 +75,6 @@ static const char *name_replicas(struct api *api, const struct owner_rank *rank,
     return rank->count && !rank->none_eligible ? replicas[0] : "";
 }
 
-// Returns the job's latest result, from local state if this node is the owner and otherwise from the owner's
-// reply.
-static struct job_last latest_result(const struct job *job)
-{
-    bool is_reported = job->reported.last.due_ms && job->ownership.role != OWNER_STATE_OWNER;
-    bool is_worse = job->spec.is_per_node && jobs_is_failure(&job->reported.last) &&
-                    !jobs_is_failure(&job->outcomes.last);
-    return is_reported || is_worse ? job->reported.last : job->outcomes.last;
-}
-
 struct signed_records { // a job's signed records other than its definition
     struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
 };
@@ -113,31 +103,6 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
     return reply;
 }
 
-// Returns the current error or warning about the job, or NULL if there is none. A recent report from the
-// job's owner takes precedence over what this node knows.
-static const char *owner_problem(const struct api *api, const struct job *job)
-{
-    bool is_fresh = job->reported.received_ms + QUERY_TIMEOUT_MS >= api->self->now_ms &&
-                    job->ownership.role != OWNER_STATE_OWNER;
-    return is_fresh ? job->reported.warning : jobs_warning(job);
-}
-
-struct api_job_state api_job_state(const struct api *api, const struct job *job)
-{
-    // Use the report from the job's owner, because only that node knows whether the job was paused
-    // automatically after repeated failures, or whether its katydid version is too old for the job.
-    const char *reported = owner_problem(api, job),
-               *pause = reason_code(reported) == REASON_SELF_PAUSED ? reported : NULL;
-    const char *problem = pause ? pause : jobs_diagnostic(api->jobs, job);
-    const struct job_last last = latest_result(job);
-    if (!problem && reason_code(reported) == REASON_JOB_DENIED)
-        problem = reported;
-    return (struct api_job_state){.problem = problem,
-                                  .is_paused = job->spec.is_paused || pause,
-                                  .needs_attention =
-                                      problem || (jobs_is_failure(&last) && !job->spec.is_paused)};
-}
-
 // Returns the buffer's text, truncated to the size that a reply allows.
 static const char *truncated_text(struct buffer *buffer)
 {
@@ -163,30 +128,11 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
     job_text_where(definition, where);
 }
 
-bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job)
-{
-    struct owner_rank rank;
-    struct node_id id;
-    if (!answer->unreachable_count)
-        return false;
-    if (!job->spec.is_per_node) {
-        owner_rank(api->jobs, job, NULL, 0, &rank);
-        return rank.count && !rank.none_eligible &&
-               answer_is_unreachable(answer, fleet_node_name(api->fleet, &rank.nodes[0]));
-    }
-    for (size_t i = 0; i < answer->unreachable_count; i++)
-        if (fleet_find_node(api->fleet, answer->unreachable[i], &id) && fleet_is_counted(api->fleet, &id) &&
-            jobs_runs_on(api->jobs, job, &id))
-            return true;
-    return false;
-}
-
 // Adds the job's status to a reply built by build_signed_reply, and sends it.
 static void reply_job(struct api *api, const struct answer *answer, const struct job *job,
                       struct control_reply reply)
 {
     const struct api_job_state state = api_job_state(api, job);
-    const struct job_last last = latest_result(job);
     const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_job *out = &reply.is.job;
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
@@ -204,8 +150,8 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     if (out->next_ms && !clock_is_trusted(api->self) && !api->self->clock.follows_peers &&
         !job->spec.needs_clock)
         out->next_ms -= api->self->clock.correction_ms;
-    out->last_due_ms = last.due_ms;
-    out->last_status = last.status;
+    out->last_due_ms = state.last.due_ms;
+    out->last_status = state.last.status;
     out->problem = state.problem ? state.problem : blackout.packed;
     out->needs_attention = state.needs_attention;
     out->is_unknown = api_job_is_unknown(api, answer, job);
