@@ -85,8 +85,9 @@ static bool is_skipped(const struct jobs *jobs, const struct job *job, const str
         survey->skips_answered ? FIND_BY(job->takeover.peers, job->takeover.peer_count, id, &node->id) : NULL;
     // A node that leaves of its own accord hands over its records first
     const bool has_left = !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT;
-    return node_id_equal(&node->id, &jobs->self->id) || has_left || (peer && peer->answered) ||
-           (survey->candidate && node_id_equal(&node->id, survey->candidate)) ||
+    // The records of a purged node would be ignored
+    return node_id_equal(&node->id, &jobs->self->id) || has_left || node->is_purged ||
+           (peer && peer->answered) || (survey->candidate && node_id_equal(&node->id, survey->candidate)) ||
            (survey->skips_online && fleet_is_counted(jobs->fleet, &node->id));
 }
 

@@ -132,7 +132,9 @@ void contact_history_tick(struct fleet *fleet)
             !(node->is_revoked || (is_majority && absent_ms >= CONTACT_STORE_MS)))
             continue;
         struct contact_peer *peer = get_peer(&fleet->contacts, &node->id);
-        if (!peer->stored_wall_ms)
+        if (node->is_purged && peer->stored_wall_ms)
+            store(fleet, peer, 0);
+        else if (!node->is_purged && !peer->stored_wall_ms)
             store(fleet, peer, MAX_OF(self->wall_ms - absent_ms, 1));
     }
 }
