@@ -15,7 +15,6 @@
 
 enum {
     TIMEOUT_MS = 20000,
-    WAIT_MS = 2500, // wait for a delayed reply to a START; longer than a START stays valid
 };
 
 static void send_frame(struct link *link, const struct frame *frame)
@@ -81,7 +80,9 @@ static void request_start(struct link *link, const char *id)
     if (!await_reply(link, &start, TIMEOUT_MS, &answer))
         attacker_fail("the runner does not answer a START");
     bool is_needed = answer.kind == FRAME_NEED;
-    if (is_needed && !await_reply(link, &start, WAIT_MS, &answer))
+    if (is_needed && !await_reply(link, &start, TIMEOUT_MS, &answer))
+        attacker_fail("the runner does not refuse a START whose definition never arrives");
+    if (is_needed && answer.kind == FRAME_DENIED && reason_code(answer.reason) == REASON_START_STALE)
         puts("start: not started, no such definition");
     else if (answer.kind == FRAME_DENIED)
         printf("start: denied by rule %d: %s\n", answer.rule, reason_text(answer.reason).text);

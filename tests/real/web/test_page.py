@@ -139,7 +139,8 @@ class OneFleet(Page):
     def check_nodes(self):
         tab = self.tab
         tab.go("#/nodes")
-        tab.wait("tr", r"^nas this node . ?alive \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free [\d.]+ role=storage")
+        tab.wait("tr", r"^nas this node . ?alive \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free "
+                       r"direct [\d.]+ role=storage")
         self.assert_fits_a_phone()
         tab.go("#/nodes?search=sensor")
         tab.wait("td:first-child", r"\Api\nshed\Z")
