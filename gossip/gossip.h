@@ -77,8 +77,9 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
                     struct bytes packet);
 // Handles a packet received over a stream authenticated as `from`.
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet);
-// Reports that any message arrived over a stream authenticated as `from`, which is evidence that the member
-// is alive. `via` is the node that relays the stream, or zero. Call before gossip_receive_stream().
+// Reports that any message arrived over a stream authenticated as `from`. `via` is the node that relays the
+// stream, or zero. Only a direct stream is evidence that the member is alive, because a relay can hold
+// messages back. Call before gossip_receive_stream().
 void gossip_stream_active(struct gossip *gossip, const struct node_id *from, const struct node_id *via);
 // Reports that a packet to this node could not be sent (no route, or rejected by the kernel).
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to);

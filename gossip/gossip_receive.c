@@ -196,7 +196,8 @@ void gossip_stream_active(struct gossip *gossip, const struct node_id *from, con
     struct members_node *node = members_find(&gossip->members, from);
     if (!node || members_is_self(&gossip->members, node))
         return;
-    node->evidence_ms = gossip->members.routes.stream_ms = gossip->now_ms;
+    if (node_id_is_zero(via))
+        node->evidence_ms = gossip->members.routes.stream_ms = gossip->now_ms;
     node->route.link_via = *via;
 }
 

@@ -275,6 +275,21 @@ static void lying_relay_cannot_hide_a_death(void **state)
     support_fleet_free(fleet);
 }
 
+// The hub has held back messages of a relayed stream, and passes them on one by one after their sender died.
+static void delayed_stream_data_cannot_hide_a_death(void **state)
+{
+    (void)state;
+    struct support_fleet *fleet = formed(3, 95, star);
+    support_fleet_run(fleet, 12000);
+    support_fleet_kill(fleet, 2);
+    for (size_t step = 0; step < 100; step++) {
+        gossip_stream_active(fleet->nodes[1].gossip, &fleet->nodes[2].id, &fleet->nodes[HUB].id);
+        support_fleet_run(fleet, 100);
+    }
+    assert_true(support_all_know_dead(fleet, 2));
+    support_fleet_free(fleet);
+}
+
 static void lossy_star_stays_whole(void **state)
 {
     (void)state;
@@ -322,6 +337,7 @@ int main(void)
         cmocka_unit_test(relay_hint_follows_the_route),
         cmocka_unit_test(suspect_is_probed_once_a_relay_is_known),
         cmocka_unit_test(lying_relay_cannot_hide_a_death),
+        cmocka_unit_test(delayed_stream_data_cannot_hide_a_death),
         cmocka_unit_test(lossy_star_stays_whole),
         cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),
         cmocka_unit_test(deaf_node_is_declared_dead),
