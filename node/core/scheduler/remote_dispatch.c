@@ -223,7 +223,8 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
 // --- sending dispatches ---
 
 // Returns the unfinished attempt that `item` tracks. Returns NULL if the attempt has ended, if the node
-// running it is dead, or if this node has lost or re-acquired the job since it assigned the attempt.
+// running it is dead, or if this node has lost or re-acquired the job since it assigned the attempt. An
+// ended attempt may have left the table, and a peer may since have sent its claim again without the result.
 static const struct attempt *find_open(const struct schedule *schedule, const struct job *job,
                                        const struct remote_dispatch_item *item)
 {
@@ -233,9 +234,9 @@ static const struct attempt *find_open(const struct schedule *schedule, const st
                     ledger_epoch_compare(&job->ownership.epoch, &item->claim.epoch) == 0;
     const struct attempts_row *due = is_owned ? attempts_find(&job->attempts, &key) : NULL;
     const struct attempt *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
-    return attempt && attempt->status == LEDGER_OPEN && !fleet_is_offline(schedule->fleet, &attempt->executor)
-               ? attempt
-               : NULL;
+    const bool is_open = attempt && attempt->status == LEDGER_OPEN &&
+                         ledger_epoch_compare(&attempt->running, &item->claim.epoch) == 0;
+    return is_open && !fleet_is_offline(schedule->fleet, &attempt->executor) ? attempt : NULL;
 }
 
 // Sends START or CANCEL to the node that was assigned the attempt, and schedules the next resend. Returns
