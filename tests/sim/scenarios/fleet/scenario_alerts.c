@@ -109,7 +109,8 @@ static void alert_is_sent_while_the_channel_owner_is_stalled(void **state)
         sim_check_disturbed(sim);
         scenario_run_now(other, "backup");
         sim_run(sim, MINUTES(1));
-        assert_string_equal(job_alerts(sim, "backup"), "B");
+        // Without TCP the owner still gets the report by datagram, but cannot tell its successor of the alert
+        assert_string_equal(job_alerts(sim, "backup"), seed % 2 ? "BB" : "B");
         scenario_end(sim);
     }
 }
