@@ -107,8 +107,10 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
         item.decided_ms[i] = item.since_ms;
         if (!is_present || i >= job->trigger_count)
             continue;
-        raise_decided(&item, i, open_decided_ms(job, &job->triggers[i]));
-        raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
+        const int64_t decided_ms = open_decided_ms(job, &job->triggers[i]);
+        raise_decided(&item, i, decided_ms);
+        if (decided_ms == job->triggers[i].cursor.decided_ms) // no due time is open
+            raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
     }
     item.added_ms = ingest->self->now_ms;
     item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;

@@ -133,11 +133,24 @@ static void the_next_replica_settles_when_the_first_dies_too(void **state)
     }
 }
 
+// The restart keeps the nodes from recording the due times so far as blocked when the job is deleted.
+static void restart_and_delete(struct sim_node *node)
+{
+    struct sim *sim = node->sim;
+    for (size_t i = 0; i < 2; i++)
+        sim_node_kill(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, SECONDS(10));
+    scenario_delete(node, "tick");
+}
+
 static void fleet_offline_after_delete_settles_it_later(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(41, 3, "2026-09-22 10:00:00");
-    struct sim_node *owner = change_in_the_gap(sim, &pinned, delete);
+    struct sim_node *owner = change_in_the_gap(sim, &pinned, restart_and_delete);
     for (size_t i = 0; i < 3; i++)
         if (sim->nodes[i] != owner)
             sim_node_kill(sim->nodes[i]); // before any node has closed the old schedule
