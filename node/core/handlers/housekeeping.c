@@ -113,7 +113,7 @@ static void start_round(struct core *core)
     takeover_answer_waiting(&core->takeovers, true);
     link_monitor_tick(&core->net);
     paths_tick(&core->net);
-    contact_history_tick(&core->fleet);
+    contact_history_tick(&core->fleet, catch_up_is_running(&core->ledger));
     replication_tick(&core->ledger);
     stall_detection_tick(core);
     anti_entropy_tick(&core->ledger);

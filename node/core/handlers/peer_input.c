@@ -371,6 +371,7 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
     stall_on_received(&core->fleet);
+    contact_history_on_message(&core->fleet, &link->node);
     if (core->fleet.gossip)
         gossip_stream_active(core->fleet.gossip, &link->node, &link->via);
     if (type == MESSAGE_PATH)

@@ -2,6 +2,7 @@
 
 #include "crdt/authority_log.h"
 #include "crdt/directory_node.h"
+#include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
@@ -212,6 +213,14 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     }
 }
 
+static void note_cause(struct ingest *ingest, uint8_t kind, const struct ingest_result *result)
+{
+    const struct event_set_item *event =
+        kind == ENVELOPE_EVENT ? event_set_find(&ingest->self->events, &result->id.hash) : NULL;
+    if (event || kind == ENVELOPE_RUN_REQUEST)
+        contact_history_on_cause(ingest->fleet, stamp_wall_ms(event ? event->stamp : result->stamp));
+}
+
 int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin origin,
                   struct ingest_result *ret_result)
 {
@@ -224,6 +233,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
         ingest->self->rejected++;
     if (outcome || origin == INGEST_DISK)
         return outcome;
+    if (origin != INGEST_CLIENT)
+        note_cause(ingest, envelope.kind, ret_result);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);

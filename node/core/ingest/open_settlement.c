@@ -9,6 +9,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -142,6 +143,16 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
 
 // --- due times ---
 
+// Returns true if the row has only claims that no owner would have written so early (ingest/ledger_apply.h).
+static bool is_premature(const struct history_item *due)
+{
+    bool is_early = history_status(due) == LEDGER_OPEN;
+    for (size_t i = 0; i < due->run_count; i++)
+        is_early &= due->runs[i].claimed_ms &&
+                    due->key.due_ms > due->runs[i].claimed_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
+    return is_early;
+}
+
 // Returns the newest row of the range that has a record, or NULL if there is none.
 static const struct history_item *find_newest(const struct job *job, const struct open_item *item,
                                               const struct answer *answer)
@@ -151,20 +162,22 @@ static const struct history_item *find_newest(const struct job *job, const struc
         const struct history_item *due = &answer->history.items[i];
         if (due->incarnation == job->incarnation && due->key.schedule_version == item->schedule_version &&
             due->key.trigger == item->trigger && hash_is_zero(&due->key.cause) &&
-            due->key.due_ms <= item->last_ms && (!newest || due->last_due_ms > newest->last_due_ms))
+            due->key.due_ms <= item->last_ms && !is_premature(due) &&
+            (!newest || due->last_due_ms > newest->last_due_ms))
             newest = due;
     }
     return newest;
 }
 
 // Returns true if the row shows that the due times before it were handled. A result without its claim does
-// not, because a failed disk may have lost their records.
+// not, because a failed disk may have lost their records. Nor does a claim without a result, which may come
+// from a node that never owned the job.
 static bool covers_earlier(const struct history_item *due)
 {
     bool is_claimed = false;
     for (size_t i = 0; i < due->run_count; i++)
         is_claimed |= due->runs[i].claimed_ms != 0;
-    return is_claimed || due->skip != LEDGER_OPEN;
+    return (is_claimed && history_status(due) != LEDGER_OPEN) || due->skip != LEDGER_OPEN;
 }
 
 // Returns the time up to which retention may have deleted the trigger's records, or INT64_MIN. No outcome is

@@ -62,6 +62,15 @@ static int64_t eligible_until_ms(const struct jobs *jobs, const struct job *job,
     return (int64_t)jobs->self->now_ms - (jobs->self->wall_ms - stamp_wall_ms(definition->stamp));
 }
 
+// Returns true if anti-entropy has delivered what the peer wrote before `from_ms`. Answered probes alone do
+// not show that: the links may never have worked, and a long history takes longer than EVIDENCE_SYNC_MS.
+static bool has_delivered(const struct contact_span *span, int64_t from_ms)
+{
+    return span->until_ms - from_ms >= EVIDENCE_SYNC_MS &&
+           span->until_ms - span->backlog_ms >= EVIDENCE_QUIET_MS &&
+           !(span->is_silent && span->message_ms < from_ms);
+}
+
 // Returns the time up to which a peer may have run the job without sending its records to this node.
 static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
                                const struct contact_span *span)
@@ -71,7 +80,7 @@ static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
         return span->until_ms;
     const int64_t from_ms =
         MAX_OF(MAX_OF((int64_t)evidence->replica_ms, jobs->fleet->contacts.awake_ms), span->since_ms);
-    if (span->until_ms - from_ms >= EVIDENCE_SYNC_MS)
+    if (has_delivered(span, from_ms))
         return EVIDENCE_COMPLETE;
     const int64_t until_ms = MIN_OF(span->until_ms, from_ms);
     const bool is_covered = evidence->takeover_ms && from_ms <= (int64_t)evidence->takeover_ms;
@@ -193,6 +202,21 @@ int64_t evidence_horizon_ms(const struct jobs *jobs, const struct job *job)
     return to_wall_ms(jobs->self, is_owned(job)
                                       ? job->evidence.known.horizon_ms
                                       : survey_nodes(jobs, job, (struct survey){0}).claim.horizon_ms);
+}
+
+int64_t evidence_cause_horizon_ms(const struct jobs *jobs, const struct job *job)
+{
+    const int64_t now_ms = (int64_t)jobs->self->now_ms;
+    int64_t return_ms = EVIDENCE_COMPLETE;
+    for (size_t i = 0; is_owned(job) && i < job->takeover.peer_count; i++) {
+        const struct job_takeover_peer *peer = &job->takeover.peers[i];
+        if (!peer->answered && !peer->is_overdue && !fleet_is_offline(jobs->fleet, &peer->id))
+            return_ms = MAX_OF(return_ms, (int64_t)peer->asked_ms);
+    }
+    // Causes can arrive before the failure detector has noticed that the peer is back
+    if (is_owned(job) && now_ms < jobs->fleet->contacts.reunion_ms + EVIDENCE_RETURN_MS)
+        return_ms = MAX_OF(return_ms, jobs->fleet->contacts.reunion_ms);
+    return MAX_OF(evidence_horizon_ms(jobs, job), to_wall_ms(jobs->self, return_ms));
 }
 
 int64_t evidence_query_horizon_ms(const struct jobs *jobs, const struct job *job)

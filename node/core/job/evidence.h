@@ -9,7 +9,8 @@
 //
 //   the node answered our takeover                        none: the reply had its records
 //   it was in contact for EVIDENCE_SYNC_MS while we       none: anti-entropy has delivered its records
-//     were a replica
+//     were a replica, its links worked, and no
+//     catch-up was still in progress
 //   it was in contact for a shorter time while we         the start of that time: later records were
 //     were a replica                                        sent to us when they were written
 //   otherwise                                             the last contact: each side of a partition runs
@@ -18,6 +19,9 @@
 // Every takeover reply carries the sender's horizon, and the new owner adopts the earliest, because the reply
 // also has the records. One replica that was online all along thus removes the horizon, whereas any number
 // of nodes without knowledge do not. While a node owns the job, the horizon only moves back.
+//
+// A returning peer brings along events and run requests that its side of a partition has already handled.
+// Those wait until the peer has answered the owner (ownership/takeover_wait.c), although the horizon stays.
 //
 // Nothing here is stored. After a restart, the horizon is the time of that restart until peers answer
 // (membership/contact_history.h). A malicious member can report no horizon, which allows a duplicate run, or
@@ -36,6 +40,8 @@ struct jobs;
 enum {
     // Time that anti-entropy is given to bring a new replica up to date, plus the time to notice a failure
     EVIDENCE_SYNC_MS = 30 * 1000,
+    EVIDENCE_QUIET_MS = 5000,  // a catch-up must have ended this long before the last contact with a peer
+    EVIDENCE_RETURN_MS = 2000, // time for a peer that sends messages again to be recognized as online
     EVIDENCE_NEW_JOB_MS = 10 * 1000, // a node that becomes a replica of a job this young has missed nothing
     // Nodes whose last contacts with offline peers differ by more than this were in different partitions
     EVIDENCE_PARTITION_MS = 15 * 1000,
@@ -76,10 +82,12 @@ bool evidence_refresh(const struct jobs *jobs, struct job *job);
 
 // Returns the horizon as a Unix time, or EVIDENCE_COMPLETE.
 int64_t evidence_horizon_ms(const struct jobs *jobs, const struct job *job);
+// Returns the horizon for events and run requests, which is later while a returning peer has yet to answer.
+int64_t evidence_cause_horizon_ms(const struct jobs *jobs, const struct job *job);
 // Returns the horizon for the result of a history query that all online nodes have answered.
 int64_t evidence_query_horizon_ms(const struct jobs *jobs, const struct job *job);
 // Returns what the lack of a record means for something that could first have run at Unix time `at_ms`, given
-// one of the two horizons above.
+// one of the horizons above.
 enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *job, int64_t horizon_ms,
                                    int64_t at_ms);
 // Like evidence_judge() with evidence_horizon_ms().

@@ -179,6 +179,7 @@ struct job_takeover {
     uint8_t round;
     uint8_t repeat_reason;    // enum takeover_repeat: why the owner repeats its takeover
     bool has_unsent;          // a takeover request has yet to be sent to some peer
+    bool has_new_ranges;      // a reply has listed open due times that the request did not ask about
     bool was_owned_elsewhere; // another node has owned the job since this node last did
     // At the takeover, fewer nodes were eligible than the job has replicas, so any node may be a replica
     bool has_few_eligible;

@@ -82,6 +82,22 @@ void open_replace(struct job *job, struct open_item *item, const struct open_ite
     open->next -= open->next > at;
 }
 
+// The due times of an earlier schedule are left to ingest/retired_schedules.h.
+static bool is_obsolete(const struct job *job, const struct open_item *item)
+{
+    if (item->trigger != OCCURRENCE_RUN_REQUEST &&
+        (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count))
+        return true;
+    if (job->spec.is_per_node)
+        return true;
+    if (open_is_range(item))
+        return false;
+    const struct attempts_key key = open_key(item);
+    return item->trigger == OCCURRENCE_RUN_REQUEST
+               ? FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause) != NULL
+               : attempts_find(&job->attempts, &key) != NULL;
+}
+
 // --- persistence ---
 
 static void write_list(struct jobs *jobs, struct job *job)
@@ -203,7 +219,7 @@ bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_k
                                    .cause = key->cause,
                                    .first_ms = at_ms,
                                    .last_ms = expires_ms};
-    if (at_ms >= evidence_horizon_ms(jobs, job) || attempts_find(&job->attempts, key))
+    if (at_ms >= evidence_cause_horizon_ms(jobs, job) || attempts_find(&job->attempts, key))
         return false;
     open_note_waiting(job);
     if (!open_find(job, &item) && job->open->count - count_ranges(job->open) < OPEN_CAUSE_MAX)
@@ -230,15 +246,36 @@ size_t open_export(const struct job *job, struct message_open ranges[OPEN_RANGE_
     return count;
 }
 
-void open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count)
+size_t open_list_newest(const struct job *job, struct message_range *ranges, size_t capacity)
+{
+    size_t count = 0;
+    for (size_t i = 0; job->open && i < job->open->count && count < capacity; i++) {
+        const struct open_item *item = &job->open->items[i];
+        if (!open_is_range(item) || is_obsolete(job, item) || !job->triggers[item->trigger].compiled)
+            continue;
+        const struct due *due = job->triggers[item->trigger].compiled;
+        struct message_range *range = &ranges[count++];
+        const uint64_t length =
+            due_count_between(due, item->first_ms - 1, item->last_ms, UINT32_MAX, &range->last_ms);
+        *range = (struct message_range){item->first_ms, item->last_ms};
+        if (length > OPEN_NEWEST_COUNT)
+            (void)due_count_between(due, item->first_ms - 1, item->last_ms, length - OPEN_NEWEST_COUNT + 1,
+                                    &range->first_ms);
+    }
+    return count;
+}
+
+bool open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (ranges[i].schedule_version == job->spec.schedule_version &&
             ranges[i].trigger < job->trigger_count)
             (void)open_add_range(job, &job->triggers[ranges[i].trigger], ranges[i].due.first_ms - 1,
                                  MIN_OF(ranges[i].due.last_ms, jobs->self->wall_ms));
-    if (job->open && job->open->is_unwritten)
+    const bool is_changed = job->open && job->open->is_unwritten;
+    if (is_changed)
         write_list(jobs, job);
+    return is_changed;
 }
 
 int64_t open_decided_ms(const struct job *job, const struct trigger_state *state)
@@ -284,22 +321,6 @@ const struct open_item *open_next_item(struct job *job)
 {
     struct open_occurrences *open = job->open;
     return open && open->next < open->count ? &open->items[open->next++] : NULL;
-}
-
-// The due times of an earlier schedule are left to ingest/retired_schedules.h.
-static bool is_obsolete(const struct job *job, const struct open_item *item)
-{
-    if (item->trigger != OCCURRENCE_RUN_REQUEST &&
-        (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count))
-        return true;
-    if (job->spec.is_per_node)
-        return true;
-    if (open_is_range(item))
-        return false;
-    const struct attempts_key key = open_key(item);
-    return item->trigger == OCCURRENCE_RUN_REQUEST
-               ? FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause) != NULL
-               : attempts_find(&job->attempts, &key) != NULL;
 }
 
 static void update_warning(struct jobs *jobs, struct job *job)

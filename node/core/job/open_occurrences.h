@@ -25,6 +25,7 @@ enum {
     // Events and run requests listed per job. Further ones are not started either, but are not shown.
     OPEN_CAUSE_MAX = 64,
     OPEN_RANGE_MAX = MESSAGE_OPEN_MAX, // ranges of due times per job; beyond this, the oldest are joined
+    OPEN_NEWEST_COUNT = 16,
 };
 
 struct open_item { // a range of one trigger's due times, or one event or run request
@@ -59,8 +60,12 @@ void open_note_waiting(struct job *job); // for a postponed attempt or alert, wh
 
 // Copies the ranges of due times for a takeover reply. Returns their number.
 size_t open_export(const struct job *job, struct message_open ranges[OPEN_RANGE_MAX]);
+// Copies the newest OPEN_NEWEST_COUNT due times of each range, for a takeover request. The replies move the
+// horizon, so they must bring the records that settle the range. Returns the number of ranges.
+size_t open_list_newest(const struct job *job, struct message_range *ranges, size_t capacity);
 // Adds the ranges from a peer's takeover reply, as far as they fit the job's schedule and lie in the past.
-void open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count);
+// Returns true if the list has changed.
+bool open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count);
 
 bool open_is_range(const struct open_item *item);
 struct attempts_key open_key(const struct open_item *item); // the key of the item's first occurrence

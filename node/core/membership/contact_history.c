@@ -92,9 +92,32 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
     peer->is_alive = is_alive;
 }
 
-struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id)
+void contact_history_on_message(struct fleet *fleet, const struct node_id *id)
 {
-    const struct contact_peer *peer = find_peer(&fleet->contacts, id);
+    struct contact_peer *peer = find_peer(&fleet->contacts, id);
+    if (!peer)
+        return;
+    peer->message_ms = (int64_t)fleet->self->now_ms;
+    peer->is_silent = false;
+    if (!peer->is_alive && fleet_is_offline(fleet, id))
+        fleet->contacts.reunion_ms = peer->message_ms;
+}
+
+void contact_history_on_silence(struct fleet *fleet, const struct node_id *id)
+{
+    struct contact_peer *peer = find_peer(&fleet->contacts, id);
+    if (peer)
+        peer->is_silent = true;
+}
+
+void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
+{
+    if (fleet->self->wall_ms - issued_ms >= CONTACT_LATE_MS)
+        fleet->contacts.reunion_ms = (int64_t)fleet->self->now_ms;
+}
+
+static struct contact_span find_period(const struct fleet *fleet, const struct contact_peer *peer)
+{
     const int64_t now_ms = (int64_t)fleet->self->now_ms;
     const int64_t assumed_ms = fleet->contacts.awake_ms - CONTACT_RESTART_MS;
     if (peer && peer->is_alive)
@@ -107,6 +130,18 @@ struct contact_span contact_history_get(const struct fleet *fleet, const struct 
     return (struct contact_span){.until_ms = assumed_ms, .is_assumed = true};
 }
 
+struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct contact_peer *peer = find_peer(&fleet->contacts, id);
+    struct contact_span span = find_period(fleet, peer);
+    if (peer) {
+        span.message_ms = peer->message_ms;
+        span.backlog_ms = peer->backlog_ms;
+        span.is_silent = peer->is_silent;
+    }
+    return span;
+}
+
 static bool reaches_half(const struct fleet *fleet)
 {
     size_t count = 0, reached = 0;
@@ -117,9 +152,17 @@ static bool reaches_half(const struct fleet *fleet)
     return 2 * reached >= count;
 }
 
-void contact_history_tick(struct fleet *fleet)
+void contact_history_tick(struct fleet *fleet, bool is_catching_up)
 {
     const struct self *self = fleet->self;
+    for (size_t i = 0; i < fleet->contacts.count; i++) {
+        struct contact_peer *peer = &fleet->contacts.peers[i];
+        if (!peer->is_alive)
+            continue;
+        peer->is_silent |= fleet->stall.has_no_links || stall_of(fleet, &peer->id) == MEMBER_STALL_NO_LINKS;
+        if (is_catching_up)
+            peer->backlog_ms = (int64_t)self->now_ms;
+    }
     if (self->now_ms < fleet->contacts.check_ms || self->storage != EVENT_STORAGE_OK ||
         !clock_is_trusted(self))
         return;

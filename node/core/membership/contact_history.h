@@ -27,6 +27,7 @@ enum {
     // In a large fleet a peer is probed rarely, so its last reply can be much older than its failure. The
     // failure is assumed to lie at most this long before the first suspicion of a series.
     CONTACT_SUSPICION_MS = 6000,
+    CONTACT_LATE_MS = 5000,        // gossip that takes longer than this was held up by a partition
     CONTACT_SERIES_MS = 20 * 1000, // suspicions that are at most this far apart have a common cause
 };
 
@@ -36,6 +37,9 @@ struct contact_peer {
     int64_t since_ms;       // start of the latest uninterrupted contact, or 0 if there was none
     int64_t lost_ms;        // end of that contact, unless the peer is alive
     int64_t stored_wall_ms; // Unix time of the last contact as it is stored on disk, or 0
+    int64_t message_ms;     // when the peer last sent a message over a link
+    int64_t backlog_ms;     // last time that this node was catching up on history while the peer was alive
+    bool is_silent;         // the peer has failed to answer over a link since `message_ms`
 };
 
 struct contact_history {
@@ -43,13 +47,15 @@ struct contact_history {
     size_t count, capacity;
     int64_t awake_ms;                              // when this node started or woke from a long suspension
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
+    int64_t reunion_ms;                            // latest sign that an offline peer is about to return
     uint64_t return_count;                         // number of times that a peer has come into contact
     uint64_t check_ms;                             // next search for absences to store
 };
 
 struct contact_span {
     int64_t since_ms, until_ms; // until_ms is the current time while the peer is alive
-    bool is_alive;
+    int64_t message_ms, backlog_ms;
+    bool is_alive, is_silent;
     bool is_assumed; // until_ms is derived from this node's start, not from a reply of the peer
 };
 
@@ -57,7 +63,13 @@ void contact_history_deinit(struct contact_history *history);
 // Notes that this node has started, or has woken up after a suspension that peers took for its death.
 void contact_history_wake(struct fleet *fleet);
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id); // a member's state changed
-void contact_history_tick(struct fleet *fleet);                                // call once per second
+// These two note that a message from the peer has arrived over a link, and that an expected one has not.
+void contact_history_on_message(struct fleet *fleet, const struct node_id *id);
+void contact_history_on_silence(struct fleet *fleet, const struct node_id *id);
+// Notes that a peer has delivered a new event or run request that was issued at Unix time `issued_ms`.
+void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms);
+// Call once per second. `is_catching_up` is true while peers are sending records that this node had missed.
+void contact_history_tick(struct fleet *fleet, bool is_catching_up);
 void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);
 // Returns the latest period of contact with a peer.
 struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id);

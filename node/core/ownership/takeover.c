@@ -72,8 +72,10 @@ static struct message_takeover_job build_request(const struct takeovers *takeove
         .incarnation = job->incarnation, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
     snprintf(request.job, sizeof request.job, "%s", job->name);
     for (size_t i = 0; i < job->trigger_count; i++)
-        request.decided_ms = MIN_OF(request.decided_ms, job->triggers[i].cursor.decided_ms);
+        request.decided_ms = MIN_OF(request.decided_ms, open_decided_ms(job, &job->triggers[i]));
     request.open_count = takeover_find_open(takeovers, job, request.open);
+    request.open_count +=
+        open_list_newest(job, request.open + request.open_count, MESSAGE_RANGE_MAX - request.open_count);
     takeover_events_list(takeovers, job, &request);
     return request;
 }
@@ -205,6 +207,7 @@ static void begin_epoch(struct takeovers *takeovers, struct job *job)
 {
     owner_state_acquire(&job->ownership, &takeovers->self->id);
     attempts_begin_takeover(&job->attempts);
+    job->takeover.has_new_ranges = false;
     takeover_write_promise(takeovers, job);
 }
 
@@ -297,7 +300,8 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     for (size_t i = 0; i < job->takeover.peer_count; i++)
         if (owes_reply(takeovers, &job->takeover.peers[i]) && !job->takeover.peers[i].is_overdue)
             return;
-    if (job->takeover.round < TAKEOVER_ROUND_MAX && has_new_open(takeovers, job))
+    if (job->takeover.round < TAKEOVER_ROUND_MAX &&
+        (job->takeover.has_new_ranges || has_new_open(takeovers, job)))
         next_round(takeovers, job);
     else
         complete(takeovers, job);
@@ -536,7 +540,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     if (job->ownership.role == OWNER_STATE_TAKING)
         note_previous(takeovers, job, &reply->previous_owner);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
-    open_import(takeovers->jobs, job, reply->open, reply->open_count);
+    job->takeover.has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);
     // Query the previous owner too. Raise the limit on queried nodes by the number that are queried only
     // because they execute a run, as those alone may have reached it.
     add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));

@@ -122,7 +122,13 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
         if (job->triggers[i].compiled || job->triggers[i].end_period_ms)
             oldest_ms = MIN_OF(oldest_ms, job->triggers[i].cursor.decided_ms);
     }
-    if (newest_ms <= item->request.decided_ms || !sends_history(takeovers, &item->previous_owner))
+    if (newest_ms <= item->request.decided_ms)
+        return;
+    // The newest run is sent however old it is. A cursor does not settle open due times, but a record does.
+    struct effect_query newest = {
+        .kind = EFFECT_QUERY_DUE, .since_ms = item->request.decided_ms + 1, .until_ms = wall_ms, .limit = 1};
+    start_query(takeovers, answer, &newest, &(struct takeover_query){.item = index, .is_history = true});
+    if (!sends_history(takeovers, &item->previous_owner))
         return;
     query.since_ms = MAX_OF(MIN_OF(oldest_ms, wall_ms - CLOCK_HORIZON_MS), wall_ms - TAKEOVER_HISTORY_MS);
     query.since_ms = MAX_OF(query.since_ms, item->request.decided_ms + 1);

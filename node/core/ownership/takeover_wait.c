@@ -35,6 +35,7 @@ bool takeover_wait_tick(struct takeovers *takeovers, struct job *job, struct job
         peer->tries++;
     if (!peer->is_overdue && is_overdue(takeovers, peer, state, &silent_ms)) {
         peer->is_overdue = true;
+        contact_history_on_silence(takeovers->fleet, &peer->id);
         event_log_add(takeovers->self, job, NULL, REASON_LOG_TAKEOVER_UNANSWERED,
                       fleet_node_name(takeovers->fleet, &peer->id), silent_ms / 1000 * 1000);
     }

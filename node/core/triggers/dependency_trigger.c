@@ -136,7 +136,8 @@ static void close_if_late(struct schedule *schedule, struct job *job, const stru
         return;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &found.cause);
     if (item->arrived_ms - ended_ms < window_ms(schedule, job) || attempts_find(&job->attempts, &key) ||
-        !is_known_since(schedule, job, ended_ms))
+        !is_known_since(schedule, job, ended_ms) ||
+        open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job)))
         return;
     const uint64_t late_ms = (uint64_t)(item->arrived_ms - ended_ms) / 1000 * 1000;
     schedule_close(schedule, job, &key, LEDGER_MISSED,

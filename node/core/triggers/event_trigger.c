@@ -170,7 +170,7 @@ static void record_dropped(struct schedule *schedule, struct job *job, uint16_t 
     for (size_t i = 0; i < found->count; i++) {
         int64_t at_ms = found->items[i].at_ms;
         if (at_ms <= state->drops.last_ms || !is_dropped(schedule, found, i) ||
-            at_ms < evidence_horizon_ms(schedule->jobs, job))
+            at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
             continue;
         if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
             at_ms - state->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)

@@ -432,12 +432,76 @@ static void pinned_and_per_node_jobs_catch_up_alone(void **state)
     scenario_end(sim);
 }
 
+// The other side of the partition finished the work. The owner gets the requests before it gets the records.
+static void work_from_a_healed_partition_is_not_repeated(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct sim *sim = scenario_begin(seed, 2 + seed % 2, START);
+        define_daily(sim, HOURS(12));
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "deploy", .waits = &ON_DEPLOY});
+        sim_run(sim, MINUTES(1));
+        isolate_all(sim);
+        sim_run(sim, SECONDS(30));
+        for (size_t i = 0; i < sim->node_count; i++) {
+            scenario_run_now(sim->nodes[i], "daily");
+            emit(sim->nodes[i]);
+            sim_run(sim, SECONDS(20));
+        }
+        sim_net_heal_all(sim);
+        expect_settled(sim, 2 * sim->node_count);
+    }
+}
+
+// Probes get through for minutes, but no record does.
+static void contact_without_links_proves_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct sim *sim = scenario_begin(seed, 2, START);
+        define_daily(sim, MINUTES(2));
+        sim_run(sim, MINUTES(1));
+        struct sim_node *witness = sim->nodes[seed % 2], *late = scenario_other(sim, witness);
+        sim_node_power_cut(late);
+        sim_run(sim, MINUTES(2));
+        sim_net_block_tcp(sim, late->index);
+        sim_node_switch_on(late);
+        sim_run(sim, MINUTES(2));
+        sim_node_power_cut(witness);
+        sim_run(sim, MINUTES(1));
+        sim_net_heal_all(sim);
+        sim_node_switch_on(witness);
+        expect_settled(sim, 1);
+    }
+}
+
+// The downstream job ran. Its next owner learns of the upstream result too late, and of nothing else.
+static void late_upstream_result_does_not_deny_a_run(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(15, 3, START);
+    struct sim_job daily = daily_in(sim, "daily", MINUTES(2));
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "upload", .waits = &AFTER});
+    sim_run(sim, SECONDS(5));
+    struct sim_node *absent = scenario_owner(sim, "upload");
+    daily.node = scenario_other(sim, absent)->identity->name;
+    scenario_define(sim->nodes[0], &daily);
+    sim_run(sim, MINUTES(1));
+    sim_net_isolate(sim, absent->index);
+    sim_run(sim, MINUTES(70));
+    sim_net_heal_all(sim);
+    expect_settled(sim, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(switch_outage_repeats_nothing),
         cmocka_unit_test(ignorant_nodes_do_not_vouch_for_each_other),
         cmocka_unit_test(flapping_link_repeats_nothing),
+        cmocka_unit_test(work_from_a_healed_partition_is_not_repeated),
+        cmocka_unit_test(contact_without_links_proves_nothing),
+        cmocka_unit_test(late_upstream_result_does_not_deny_a_run),
         cmocka_unit_test(nodes_dying_in_turn_repeat_nothing),
         cmocka_unit_test(stale_replica_does_not_repeat_a_claimed_run),
         cmocka_unit_test(boot_without_network_days_later_repeats_nothing),
