@@ -1,4 +1,5 @@
-// history_end.h - where a job's history ends: the newest due time that pruning has deleted, and why.
+// history_end.h - where a job's history ends: the newest due time that pruning has deleted, or that was not
+// copied to a replica, and why.
 //
 // The store keeps one for each job (io/store/prune_storage.h) and returns it with history queries, so that a
 // deleted run is not mistaken for one that never happened. Nodes prune at different moments, so an answer
@@ -9,10 +10,10 @@
 #include "proto/base/bytes.h"
 #include "proto/reason/reason.h"
 
-enum history_limit { HISTORY_BY_AGE = 1, HISTORY_BY_COUNT, HISTORY_BY_SIZE };
+enum history_limit { HISTORY_BY_AGE = 1, HISTORY_BY_COUNT, HISTORY_BY_SIZE, HISTORY_NOT_COPIED };
 
 struct history_end {
-    int64_t deleted_ms; // the newest deleted due time, or 0 if nothing was deleted
+    int64_t deleted_ms; // the newest due time that was deleted or not copied, or 0 if there is none
     enum history_limit limit;
     char job[NAME_JOB_SIZE];
 };

@@ -255,6 +255,7 @@ static void compare(struct wire *wire, struct arena *arena, struct message_compa
         struct message_compare_job *job = &compare->jobs[i];
         WIRE_NUMBER(wire, job->index, 2);
         WIRE_NUMBER(wire, job->from_ms, 8);
+        WIRE_NUMBER(wire, job->omitted_ms, 8);
         WIRE_BYTES(wire, job->digest);
         job_name(wire, job->job);
         wire_check(wire, job->index < LIMIT_COMPARED_JOB_COUNT_MAX);

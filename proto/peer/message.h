@@ -135,7 +135,8 @@ enum {
 
 // Digests of a job's ledger records, bucketed by age, because most differences between nodes are recent.
 struct message_windows {
-    int64_t from_ms; // records with earlier due times are ignored
+    int64_t from_ms;    // records with earlier due times are ignored
+    int64_t omitted_ms; // as in message_compare_job; not sent in MESSAGE_COMPARED
     // For each age group, the digest of its sorted record ids, or zero if it has no records
     uint8_t digests[MESSAGE_WINDOW_COUNT][MESSAGE_DIGEST_SIZE];
 };
@@ -148,6 +149,8 @@ void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE]);
 struct message_compare_job {
     char job[NAME_JOB_SIZE];
     int64_t from_ms;
+    // The newest due time that had records which the requester will never offer, or 0 if there is none
+    int64_t omitted_ms;
     uint8_t digest[MESSAGE_DIGEST_SIZE]; // one digest over the job's ledger records of all ages
     uint16_t index;                      // the requester's index for this job
 };

@@ -103,7 +103,10 @@
     ROW(PRUNED_BY_COUNT, OTHER, "because of their number; raise `keep.runs` to keep more") \
     ROW(PRUNED_BY_SIZE, OTHER, \
         "because a node's database reached its size limit; lower `keep.runs` of frequent jobs to make room") \
-    ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time")
+    ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time") \
+    ROW(HISTORY_NOT_COPIED, OTHER, \
+        "the history of {job:job} may be incomplete up to {until:time}: earlier runs were not copied to a " \
+        "new or returning replica")
 
 // Why a node does not trust its clock.
 #define REASON_TABLE_CLOCK(ROW) \

@@ -242,7 +242,8 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         return;
     }
     // After a record, no later one can have been deleted. Without any, all may have been.
-    const int64_t expired_ms = expired_until_ms(ingest, job, state.compiled, after_ms);
+    const int64_t expired_ms =
+        MAX_OF(expired_until_ms(ingest, job, state.compiled, after_ms), answer->history_end.deleted_ms);
     if (after_ms < item->first_ms && expired_ms >= item->last_ms && horizon_ms <= item->first_ms)
         after_ms = item->last_ms;
     if (after_ms < item->last_ms && horizon_ms <= item->last_ms) {

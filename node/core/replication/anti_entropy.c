@@ -181,6 +181,7 @@ static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *
         struct message_compare_job *item = &compare.jobs[compare.count++];
         item->index = (uint16_t)i;
         item->from_ms = job->windows.from_ms;
+        item->omitted_ms = job->windows.omitted_ms;
         snprintf(item->job, sizeof item->job, "%s", job->name);
         message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), item->digest);
     }

@@ -23,8 +23,10 @@
 // goes offline or leaves; until then that history still has all its copies.
 //
 // Limits: only a job's retained history (jobs_retention) is compared, up to the newest
-// ANTI_ENTROPY_ITEM_COUNT_MAX items. One message of each kind is in flight per pair of nodes. A peer that
-// does not reply is skipped and retried in later walks with exponential backoff.
+// ANTI_ENTROPY_ITEM_COUNT_MAX items. The requester names the newest due time that this leaves out, and a
+// replica that lacks it notes that its history is incomplete up to there (ledger/history_end.h). One message
+// of each kind is in flight per pair of nodes. A peer that does not reply is skipped and retried in later
+// walks with exponential backoff.
 #ifndef NODE_CORE_REPLICATION_ANTI_ENTROPY_H
 #define NODE_CORE_REPLICATION_ANTI_ENTROPY_H
 

@@ -1,7 +1,9 @@
 #include "node/core/replication/anti_entropy.h"
 
 #include "node/core/event.h"
+#include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
+#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 
@@ -11,6 +13,17 @@
 static struct anti_entropy_request *find_request(struct ledger *ledger, const struct node_id *from)
 {
     return FIND_BY(ledger->anti_entropy.requests, ledger->anti_entropy.request_count, from, from);
+}
+
+static void note_omitted(struct ledger *ledger, const struct message_compare_job *job)
+{
+    const struct effect_write write = {.kind = EFFECT_WRITE_OMITTED,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .can_wait = true,
+                                       .job = job->job,
+                                       .before_ms = job->omitted_ms};
+    if (job->omitted_ms > 0 && job->omitted_ms <= ledger->self->wall_ms && jobs_row(ledger->jobs, job->job))
+        outbox_write(&ledger->self->outbox, &write);
 }
 
 // Starts the disk queries that answer a peer's COMPARE request. A request that arrives while the peer's
@@ -33,6 +46,7 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
+        note_omitted(ledger, job);
     }
 }
 

@@ -239,6 +239,15 @@ static int compute_digests(struct database *database, const struct effect_query 
     return outcome;
 }
 
+// Finds the newest due time that had records which a comparison from `windows->from_ms` on does not deliver.
+static int find_omitted(struct database *database, const char *job, struct message_windows *windows)
+{
+    static const char sql[] = "SELECT MAX(last) FROM (SELECT MAX(last) AS last FROM item WHERE job = ?1 AND "
+                              "last < ?2 UNION ALL SELECT last FROM history_end WHERE job = ?1)";
+    return database_number(database, sql, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(windows->from_ms)),
+                           &windows->omitted_ms);
+}
+
 int job_records_digests(struct result_set *set, const struct effect_query *query)
 {
     struct database *database = set->database;
@@ -250,6 +259,8 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
         if (!outcome)
             digests_put(&database->digests, &item);
     }
+    if (!outcome && !query->recent_ms) // after a comparison of recent history, the rest is still to come
+        outcome = find_omitted(database, query->job, &item.windows);
     if (!outcome)
         emit_list(set, bytes_of(&item.windows, sizeof item.windows));
     return outcome;

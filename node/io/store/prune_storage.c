@@ -359,6 +359,10 @@ static int shrink(struct database *database)
     return outcome;
 }
 
+#define OF_FORGOTTEN_JOBS                                                                                    \
+    " AS p WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = p.job) AND NOT EXISTS (SELECT 1 FROM cursor "    \
+    "WHERE job = p.job) AND last < (SELECT MIN(last) FROM item) - 365 * 86400000"
+
 static int drop_obsolete(struct database *database)
 {
     static const char cursors[] =
@@ -367,13 +371,11 @@ static int drop_obsolete(struct database *database)
         "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
         "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
     const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
-    static const char ends[] =
-        "DELETE FROM pruned AS p WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = p.job) "
-        "AND NOT EXISTS (SELECT 1 FROM cursor WHERE job = p.job) AND last < "
-        "(SELECT MIN(last) FROM item) - 365 * 86400000";
     int outcome = database_run(database, cursors, NULL);
     if (!outcome)
-        outcome = database_run(database, ends, NULL);
+        outcome = database_run(database, "DELETE FROM pruned" OF_FORGOTTEN_JOBS, NULL);
+    if (!outcome)
+        outcome = database_run(database, "DELETE FROM omitted" OF_FORGOTTEN_JOBS, NULL);
     if (outcome)
         return outcome;
     return database_run(database, event_log,
@@ -399,9 +401,10 @@ int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dr
 
 int prune_find_end(struct database *database, const char *job, struct history_end *ret_end)
 {
-    static const char of_job[] = "SELECT job, last, cause FROM pruned WHERE job = ?1";
+    static const char of_job[] =
+        "SELECT job, last, cause FROM history_end WHERE job = ?1 ORDER BY last DESC, cause LIMIT 1";
     static const char latest[] =
-        "SELECT job, last, cause FROM pruned WHERE ?1 = '' ORDER BY last DESC LIMIT 1";
+        "SELECT job, last, cause FROM history_end WHERE ?1 = '' ORDER BY last DESC, cause LIMIT 1";
     struct history_end end = {0};
     int outcome;
     sqlite3_stmt *statement = database_prepare(database, job[0] ? of_job : latest, SQL_VALUES(SQL_TEXT(job)));

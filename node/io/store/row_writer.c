@@ -301,8 +301,9 @@ static int undo(struct database *database, const struct effect_write *write)
     static const char event_log[] =
         "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
     static const char pruned[] = "UPDATE pruned SET last = ?2 WHERE last > ?2 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {cursors, ledger,    write->is_disputable ? mark : NULL,
-                                      items,   event_log, pruned};
+    static const char omitted[] = "DELETE FROM omitted WHERE last > ?2 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log,
+                                      pruned,  omitted};
     return run_all(database, statements, COUNT_OF(statements),
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
@@ -337,6 +338,15 @@ static int purge(struct database *database, const struct node_id *signer)
                    : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
 }
 
+static int add_omitted(struct database *database, const struct effect_write *write)
+{
+    static const char sql[] =
+        "INSERT OR REPLACE INTO omitted SELECT ?1, ?2 WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = ?1 "
+        "AND "
+        "last = ?2) AND NOT EXISTS (SELECT 1 FROM history_end WHERE job = ?1 AND last >= ?2)";
+    return database_run(database, sql, SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->before_ms)));
+}
+
 int writer_perform(struct database *database, const struct effect_write *write)
 {
     switch (write->kind) {
@@ -356,6 +366,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return undo(database, write);
     case EFFECT_WRITE_PURGE:
         return purge(database, &write->signer);
+    case EFFECT_WRITE_OMITTED:
+        return add_omitted(database, write);
     case EFFECT_WRITE_RETAIN:
         return 0; // old history is deleted in small steps by commit_batches.c, not here
     }

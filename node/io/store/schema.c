@@ -3,12 +3,15 @@
 #include <stdio.h>
 
 #include "node/io/store/database.h"
+#include "node/ledger/history_end.h"
 #include "proto/record/ledger_records.h"
 
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
               "an index and several queries hard-code these status values");
 
-enum { VERSION = 7 };
+static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
+
+enum { VERSION = 8 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -45,6 +48,12 @@ static const char TABLES[] =
 
     // For each job, the newest due time that pruning has deleted, and the enum history_limit that applied.
     "CREATE TABLE pruned (job TEXT PRIMARY KEY, last INTEGER NOT NULL, cause INTEGER NOT NULL) WITHOUT ROWID;"
+    // For each job, the newest due time that a peer left out when it copied the history to this node. The
+    // entry has no effect once another peer has sent that due time, or pruning has passed it.
+    "CREATE TABLE omitted (job TEXT PRIMARY KEY, last INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE VIEW history_end AS SELECT job, last, cause FROM pruned UNION ALL SELECT job, last, 4 FROM "
+    "omitted o"
+    " WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = o.job AND last = o.last);"
 
     "CREATE TABLE cursor (job TEXT NOT NULL, incarnation INTEGER NOT NULL, version INTEGER NOT NULL,"
     " trigger INTEGER NOT NULL, target BLOB NOT NULL, signer BLOB NOT NULL, decided INTEGER NOT NULL,"

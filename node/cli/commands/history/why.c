@@ -244,7 +244,8 @@ static void print_screen(const struct inquiry *inquiry)
     const struct control_why *why = &inquiry->why;
     if (inquiry->note[0])
         wrap_format("%s", inquiry->note);
-    if (reason_code(why->reason) == REASON_HISTORY_ENDS) {
+    if (reason_code(why->reason) == REASON_HISTORY_ENDS ||
+        reason_code(why->reason) == REASON_HISTORY_NOT_COPIED) {
         wrap_format("%s", local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms).text);
         return;
     }

@@ -235,7 +235,8 @@ static void takeover_cost_does_not_grow_with_history(void **state)
         assert_int_equal(count_open(sim->nodes[i], MINUTES(3)), 0);
     const struct cost old = drain_each(sim, "draining after 25 minutes of faults");
     assert_in_range(old.verified, 1, 2 * young.verified);
-    // The young fleet has far fewer upstream results and recent runs than the 64 or so that a drain may offer.
+    // The young fleet has far fewer upstream results and recent runs than the 64 or so that a drain may
+    // offer.
     assert_in_range(old.bytes, 1, 4 * young.bytes);
     assert_in_range(old.takeovers, 1, young.takeovers + young.takeovers / 2);
     scenario_end(sim);

@@ -114,11 +114,59 @@ static void size_limit_shortens_the_longest_history_for_good(void **state)
     scenario_end(sim);
 }
 
+static void assert_not_copied(struct sim_node *node, struct control_request request, int64_t until_ms)
+{
+    const struct reason reason = ask(node, request);
+    assert_int_equal(reason_code(reason.packed), REASON_HISTORY_NOT_COPIED);
+    assert_int_equal(reason_number(reason.packed, "until"), until_ms);
+}
+
+// The replica misses more runs than a catch-up copies, and then is the only node left.
+static void replica_says_which_history_it_did_not_receive(void **state)
+{
+    (void)state;
+    static const char COUNT[] = "SELECT COUNT(*) FROM item";
+    struct sim *sim = scenario_begin(3, 2, TEN);
+    struct sim_node *full = sim->nodes[0], *late = sim->nodes[1];
+    const struct control_request why = {.kind = CONTROL_WHY, .at_ms = scenario_time("2026-09-22 10:02:00")};
+    scenario_define(full, &(struct sim_job){.name = "beat",
+                                            .every_ms = SECONDS(10),
+                                            .not_after_ms = scenario_time("2026-09-22 22:00:00"),
+                                            .work = {"for=100"}});
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(late);
+    scenario_until(sim, "2026-09-22 22:01:00");
+    sim_node_switch_on(late);
+    sim_run(sim, MINUTES(2));
+    const int64_t count = number_of(late, COUNT);
+    assert_in_range(count, ANTI_ENTROPY_ITEM_COUNT_MAX, number_of(full, COUNT) - 100);
+    for (size_t i = 0; i < sim->node_count; i++) { // the different ends do not keep the nodes comparing
+        const struct anti_entropy *anti_entropy = &sim->nodes[i]->core->ledger.anti_entropy;
+        assert_false(anti_entropy->is_wanted || anti_entropy->is_walking);
+    }
+    assert_string_equal(
+        ask(full, (struct control_request){.kind = CONTROL_RUNS, .since_ms = why.at_ms, .local = true})
+            .packed,
+        "");
+    sim_node_power_cut(full);
+    sim_run(sim, MINUTES(1));
+    const int64_t until_ms =
+        number_of(late, "SELECT MIN(last) FROM item WHERE last > (SELECT MIN(last) FROM item) + 120000") -
+        (int64_t)SECONDS(10);
+    assert_not_copied(late, why, until_ms);
+    assert_not_copied(late, (struct control_request){.kind = CONTROL_RUNS, .failed = true, .limit = 10},
+                      until_ms);
+    assert_string_equal(ask(late, (struct control_request){.kind = CONTROL_RUNS, .limit = 5}).packed, "");
+    assert_int_equal(number_of(late, COUNT), count); // nothing was recorded as missed
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_node_says_where_history_ends),
         cmocka_unit_test(size_limit_shortens_the_longest_history_for_good),
+        cmocka_unit_test(replica_says_which_history_it_did_not_receive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -226,7 +226,7 @@ static void comparison_round_trips_and_rejects_truncation(void **state)
 {
     (void)state;
     struct message_compare_job jobs[2] = {{.job = "main/a", .digest = {1}, .index = 3, .from_ms = -7},
-                                          {.job = "main/b", .digest = {2}, .index = 63}};
+                                          {.job = "main/b", .digest = {2}, .index = 63, .omitted_ms = 5}};
     const struct message_compare compare = {.number = 9, .moment_ms = 8, .jobs = jobs, .count = 2};
     struct buffer body = {0};
     struct arena arena = {0};
@@ -237,7 +237,7 @@ static void comparison_round_trips_and_rejects_truncation(void **state)
     assert_int_equal(message_compare_decode(buffer_view(&body), &arena, &got), 0);
     assert_true(got.number == 9 && got.moment_ms == 8 && got.count == 2 && got.jobs[0].from_ms == -7);
     assert_string_equal(got.jobs[1].job, "main/b");
-    assert_int_equal(got.jobs[1].index, 63);
+    assert_true(got.jobs[1].index == 63 && got.jobs[1].omitted_ms == 5);
     assert_memory_equal(got.jobs[1].digest, jobs[1].digest, sizeof jobs[1].digest);
     arena_deinit(&arena);
     jobs[1].index = LIMIT_COMPARED_JOB_COUNT_MAX;
