@@ -445,11 +445,20 @@ static bool is_unidentified(const struct gossip *gossip, const struct address *s
     return true;
 }
 
-// Occasionally contacts a seed address, even when no probe has failed, to detect an unnoticed partition.
+// Returns true if this node is alone, or has started recently and has not heard of every admitted node. The
+// members that it has found may then be cut off from the rest too.
+static bool needs_seeds(const struct gossip *gossip)
+{
+    bool is_incomplete = gossip->members.count < gossip->admitted_count && !bootstrap_left_ms(gossip) &&
+                         gossip->now_ms - gossip->started_ms < DETECTOR_SEED_SEARCH_MS;
+    return is_incomplete || members_live_count(&gossip->members) == 1;
+}
+
+// Contacts the next seed address: in every interval if needed, else occasionally, to detect an unnoticed
+// partition.
 static void contact_seed(struct gossip *gossip)
 {
-    bool is_alone = members_live_count(&gossip->members) == 1;
-    if (!gossip->seed_count || (!is_alone && random_below(&gossip->random, 10)))
+    if (!gossip->seed_count || (!needs_seeds(gossip) && random_below(&gossip->random, 10)))
         return;
     const struct address *seed = &gossip->seeds[gossip->seed_next++ % gossip->seed_count];
     if (!is_reached(gossip, seed))

@@ -40,6 +40,8 @@ enum {
 #define DETECTOR_SMALL_MTU_MS (UINT64_C(600) * 1000)
 // Members that have been dead for longer than this are probed a tenth as often
 #define DETECTOR_LONG_DEAD_MS (UINT64_C(3600) * 1000)
+// How long after startup a node that has not heard of every admitted node contacts one seed per interval
+#define DETECTOR_SEED_SEARCH_MS (UINT64_C(120) * 1000)
 
 struct detector_ack { // an ack received for one of our pings
     struct probe_success ping;

@@ -160,6 +160,22 @@ static void fleet_without_udp_forms_and_survives_reboots(void **state)
     }
 }
 
+// Datagrams pass between the firewalls, so those nodes find each other first. The open node is their last
+// seed.
+static void nodes_behind_firewalls_keep_looking_for_the_rest(void **state)
+{
+    (void)state;
+    struct sim *sim = sim_new(30, 10, scenario_time("2026-09-22 10:00:00"));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        if (i + 1 < sim->node_count)
+            sim_firewall_set(sim->nodes[i], i < 4 ? SIM_FIREWALL_DROP : SIM_FIREWALL_NAT);
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(15));
+    run_whole(sim, MINUTES(1), NO_NODE);
+    scenario_end(sim);
+}
+
 // Only the jobs of the returning node may move. All others must keep their owner and their epoch.
 static void returning_node_makes_no_owner_retake_its_jobs(void **state)
 {
@@ -195,6 +211,7 @@ int main(void)
         cmocka_unit_test(fleet_behind_nat_stays_whole_while_quiet),
         cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),
         cmocka_unit_test(fleet_without_udp_forms_and_survives_reboots),
+        cmocka_unit_test(nodes_behind_firewalls_keep_looking_for_the_rest),
         cmocka_unit_test(returning_node_makes_no_owner_retake_its_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
