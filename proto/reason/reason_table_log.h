@@ -41,6 +41,9 @@
     ROW(LOG_CLOCK_SET_BACK, OTHER, "the clock was set back by {step:duration}; nothing runs twice") \
     ROW(LOG_CLOCK_JUMP_UNDONE, OTHER, \
         "the clock was {ahead:duration} ahead; records with future timestamps were discarded") \
+    ROW(LOG_RESULT_DISCARDED, OTHER, \
+        "discarded the result of run {run} ({status}, exit code {exit_code:number}): its job was deleted or " \
+        "replaced, and the network process has restarted") \
     ROW(LOG_CLOCK_VOUCHED, OTHER, "an operator marked the clock as trusted") \
     ROW(LOG_CLOCK_UNVOUCHED, OTHER, "an operator stopped marking the clock as trusted")
 

@@ -210,3 +210,15 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
         event_log_add(schedule->self, job, &run->key, REASON_LOG_ADOPTED);
     return run;
 }
+
+void orphans_discard(struct schedule *schedule, const struct frame *frame)
+{
+    struct attempts_key key;
+    char run[2 * RUN_ID_SIZE + 1];
+    const struct job *job = find_job(schedule, frame);
+    hex_encode(frame->run.b, RUN_ID_SIZE, run);
+    if (!job || !find_attempt(job, &frame->run, &key))
+        event_log_add(schedule->self, NULL, NULL, REASON_LOG_RESULT_DISCARDED, run,
+                      ledger_status_text(frame->status), frame->exit_code);
+    runs_acknowledge(schedule->runs, &frame->run, 1);
+}

@@ -335,7 +335,7 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
         if (!run && orphans_hold(schedule, frame))
             return;
         if (!run && frame->kind == FRAME_ENDED)
-            runs_acknowledge(schedule->runs, &frame->run, 1);
+            orphans_discard(schedule, frame);
     }
     if (!run)
         return;

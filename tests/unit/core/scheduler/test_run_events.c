@@ -304,9 +304,18 @@ static void a_run_of_a_job_that_is_not_known_yet_waits_for_it(void **state)
 static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
 {
     (void)state;
-    const struct frame frame = {.kind = FRAME_ENDED, .run = {{1}}, .start.definition = {{1}}};
+    const struct frame frame = {.kind = FRAME_ENDED,
+                                .run = {{1}},
+                                .start.definition = {{1}},
+                                .status = LEDGER_FAILED,
+                                .exit_code = 3};
     support_core_advance(core, ORPHANS_WAIT_MS);
+    support_core_drain(core);
     run_events_frame(&core->schedule, &frame);
+    const struct effect *logged = support_core_next(core, EFFECT_STORE);
+    assert_non_null(logged);
+    assert_int_equal(reason_code(logged->is.write.log_entry.what), REASON_LOG_RESULT_DISCARDED);
+    assert_int_equal(reason_number(logged->is.write.log_entry.what, "exit_code"), 3);
     assert_non_null(support_core_next_frame(core, FRAME_ENDED_ACK));
     assert_int_equal(core->schedule.orphans.count, 0);
 }
