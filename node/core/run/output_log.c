@@ -167,11 +167,9 @@ void log_resume_done(struct runs *runs, struct log *log, bool more)
     }
     // Output that was read from the pipes but is not on disk was lost when the previous network process
     // ended.
-    bool has_lost_output = before > log->resumed_bytes;
+    log->lost_until = before > log->resumed_bytes ? before : 0;
     log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
     drop_resumed(log, skip);
-    if (has_lost_output)
-        write_note(runs, log, REASON_CONST(OUTPUT_LOST_IN_RESTART));
     write_notes(runs, log);
 }
 
@@ -242,6 +240,10 @@ void log_flush(struct runs *runs, struct log *log)
 {
     assert(!log->query); // the segments stored before a restart must have been read from disk by now
     log->flushed_ms = runs->self->now_ms;
+    // If the output limit has since dropped later output, it would have dropped the lost output too.
+    if (log->lost_until && (!log->first || log->first->offset <= log->lost_until))
+        write_note(runs, log, REASON_CONST(OUTPUT_LOST_IN_RESTART));
+    log->lost_until = 0;
     while (log->first) {
         struct ledger_segment segments[LOG_RECORD_SEGMENT_COUNT];
         size_t count = 0;

@@ -55,6 +55,7 @@ struct log {
     // Id of the disk query that reads the output stored before this process restarted, or 0 if none
     uint64_t query;
     uint64_t resumed_bytes; // offset at which the output stored before this process restarted ends
+    uint64_t lost_until;    // end of the output that the restart lost, until that is noted in the log; or 0
     uint64_t received[2];   // positions in stdout and stderr up to which log_add() has received data
     // Positions in stdout and stderr up to which output will be on disk when the pending write, whose
     // sequence number is `ticket`, completes.

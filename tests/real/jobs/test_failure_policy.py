@@ -76,6 +76,24 @@ class Failing(fleet_case.FleetCase):
         self.assertEqual(self.node.ended("loud")[0]["reason"], "the output matches the failure pattern")
         self.assertNotIn("ERROR", self.node.run("logs", "loud").stdout)
 
+    def test_a_tail_that_a_restart_lost_is_named(self):
+        gate = self.fleet.path("gate")
+        self.node.add("loud", "--every", "30d", "--output-limit", "64K", "--shell",
+                      f"seq 99999; touch {gate}; while [ -e {gate} ]; do sleep 0.05; done; echo done")
+        self.node.run("run", "loud")
+        fleet.wait_until(lambda: os.path.exists(gate), 60, "it halts")
+        self.node.kill_network_process()
+        self.node.wait_ready()
+        os.remove(gate)
+        fleet.wait_until(lambda: self.node.ended("loud"), 60, "the run has ended")
+        answer = self.node.run("logs", "loud", status=None)
+        # The end of the output survives if it was still in the pipe.
+        if answer.stdout.endswith("".join(f"{number}\n" for number in range(96000, 100000)) + "done\n"):
+            self.assertEqual(answer.returncode, 0)
+        else:
+            self.assertEqual(answer.returncode, 5)
+            self.assertIn("bytes of output are missing", answer.stderr)
+
 
 if __name__ == "__main__":
     fleet_case.main()
