@@ -4,6 +4,7 @@
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/replication/catch_up_turns.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
@@ -136,9 +137,17 @@ static void close_if_late(struct schedule *schedule, struct job *job, const stru
         return;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &found.cause);
     if (item->arrived_ms - ended_ms < window_ms(schedule, job) || attempts_find(&job->attempts, &key) ||
-        !is_known_since(schedule, job, ended_ms) ||
-        open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job)))
+        !is_known_since(schedule, job, ended_ms))
         return;
+    if (ended_ms < evidence_horizon_ms(schedule->jobs, job)) {
+        (void)open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job));
+        return;
+    }
+    // No takeover reply reaches this far back, so a returning peer may yet send the records of the run
+    if (ended_ms < evidence_cause_horizon_ms(schedule->jobs, job) || catch_up_is_running(schedule->ledger)) {
+        open_note_waiting(job);
+        return;
+    }
     const uint64_t late_ms = (uint64_t)(item->arrived_ms - ended_ms) / 1000 * 1000;
     schedule_close(schedule, job, &key, LEDGER_MISSED,
                    reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->occurrence.job, late_ms).packed);
