@@ -143,26 +143,27 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
 
 // --- due times ---
 
-// Returns true if the row has only claims that no owner would have written so early (ingest/ledger_apply.h).
-static bool is_premature(const struct history_item *due)
+// Returns true if the row was written too early to count (ingest/ledger_apply.h): it has only claims that no
+// owner would have made yet, or it reaches so far into the future that its writer will withdraw it.
+static bool is_premature(const struct ingest *ingest, const struct history_item *due)
 {
     bool is_early = history_status(due) == LEDGER_OPEN;
     for (size_t i = 0; i < due->run_count; i++)
         is_early &= due->runs[i].claimed_ms &&
                     due->key.due_ms > due->runs[i].claimed_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
-    return is_early;
+    return is_early || due->last_due_ms > ingest->self->wall_ms + CLOCK_BACK_MS;
 }
 
 // Returns the newest row of the range that has a record, or NULL if there is none.
-static const struct history_item *find_newest(const struct job *job, const struct open_item *item,
-                                              const struct answer *answer)
+static const struct history_item *find_newest(const struct ingest *ingest, const struct job *job,
+                                              const struct open_item *item, const struct answer *answer)
 {
     const struct history_item *newest = NULL;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         if (due->incarnation == job->incarnation && due->key.schedule_version == item->schedule_version &&
             due->key.trigger == item->trigger && hash_is_zero(&due->key.cause) &&
-            due->key.due_ms <= item->last_ms && !is_premature(due) &&
+            due->key.due_ms <= item->last_ms && !is_premature(ingest, due) &&
             (!newest || due->last_due_ms > newest->last_due_ms))
             newest = due;
     }
@@ -228,7 +229,7 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
     const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
     const int64_t first_ms = item->first_ms;
     struct open_item rest = *item;
-    const struct history_item *newest = find_newest(job, item, answer);
+    const struct history_item *newest = find_newest(ingest, job, item, answer);
     int64_t after_ms = newest ? MIN_OF(newest->last_due_ms, item->last_ms) : item->first_ms - 1;
     if (!state.compiled)
         return;
