@@ -22,15 +22,6 @@ static struct open_occurrences *get_list(struct job *job)
     return job->open;
 }
 
-void open_free(struct open_occurrences *open)
-{
-    if (!open)
-        return;
-    free(open->items);
-    free(open->warning);
-    free(open);
-}
-
 bool open_is_range(const struct open_item *item)
 {
     return hash_is_zero(&item->cause);

@@ -15,6 +15,8 @@
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 
+#include <stdlib.h>
+
 struct job;
 struct jobs;
 struct trigger_state;
@@ -89,6 +91,15 @@ void open_tidy(struct jobs *jobs, struct job *job);
 
 void open_load(struct jobs *jobs, const char *key, struct bytes value);
 void open_forget(struct jobs *jobs, struct job *job); // for a job that was deleted or replaced
-void open_free(struct open_occurrences *open);        // `open` may be NULL
+
+// `open` may be NULL. Inline, so that jobs.c does not depend on this module's code.
+static inline void open_free(struct open_occurrences *open)
+{
+    if (!open)
+        return;
+    free(open->items);
+    free(open->warning);
+    free(open);
+}
 
 #endif
