@@ -242,10 +242,18 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
     return is_found;
 }
 
+static bool has_just_joined(const struct fleet *fleet)
+{
+    const struct directory_node *self = directory_find(&fleet->self->directory, &fleet->self->id);
+    return self && fleet->self->wall_ms - self->admitted_ms <= AWAITED_MS;
+}
+
 bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node)
 {
     enum control_state state = state_of(fleet, &node->id);
+    // A node that has just joined has no member list yet, so a missing entry tells it nothing.
     bool is_forgotten = state == CONTROL_UNCONFIRMED && !gossip_find(fleet->gossip, &node->id) &&
+                        (gossip_members(fleet->gossip)->count > 1 || !has_just_joined(fleet)) &&
                         fleet->self->wall_ms - node->admitted_ms > AWAITED_MS;
     return is_absent(state) && (node->has_lost_name || is_forgotten);
 }

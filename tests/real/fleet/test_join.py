@@ -1,7 +1,9 @@
 # test_join.py - joining a fleet with a token: use limits, lost messages, and authentication of the inviting node.
 import concurrent.futures
+import contextlib
 import os
 import socket
+import sqlite3
 import subprocess
 import threading
 import time
@@ -122,8 +124,21 @@ class Members(Joining):
         listener = Listener(two.address, drop_final_message(one.address))
         two.run("join", "-", "--name", "two", stdin=invite_token.redirect(token, listener.place))
         listener.close()
+        # The proxy's address became the seed. An inviter that had only just started has sent no other.
+        with open(os.path.join(two.directory, "net", "seeds"), "w", encoding="ascii") as seeds:
+            seeds.write(f"{one.address}:{listener.place[1]}\n")
         two.start()
         self.wait_members([one, two], 2)
+
+    def test_new_node_lists_an_inviter_that_it_has_not_heard_from(self):
+        one = self.fleet.first_node("one")
+        two = self.fleet.node("two")
+        two.run("join", "-", "--name", "two", stdin=self.token(one))
+        one.stop()
+        with contextlib.closing(sqlite3.connect(os.path.join(two.directory, "net", "katydid.db"))) as database, database:
+            database.execute("DELETE FROM meta WHERE key LIKE 'member/%'")  # as if the inviter had only just started
+        two.start()
+        self.assertEqual({row["name"]: row["state"] == "alive" for row in members(two)}, {"one": False, "two": True})
 
     def test_a_machine_joins_over_ipv6(self):
         one = self.fleet.node("one")
