@@ -39,6 +39,8 @@ target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)
 target_link_libraries(sim_seeds PRIVATE random_runs)
 katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
+# An owner reboots twice while one replica has no TCP and the next owner has no UDP.
+katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

@@ -70,6 +70,9 @@ enum {
     TAKEOVER_WAIT_MS = 15 * 1000, // a peer that sends no reply for this long is overdue
     // Used instead if the peer is stalled or already overdue for another job, or if this node has no links
     TAKEOVER_WAIT_SHORT_MS = 5000,
+    // The same for a peer that announces that it has no links: long enough to find a path if it has them
+    // again
+    TAKEOVER_WAIT_NO_LINKS_MS = 2000,
     TAKEOVER_SILENT_TRIES =
         60, // unanswered requests after which even a peer that is busy replying is overdue
     TAKEOVER_OVERDUE_RESEND_MS = 3000, // interval for resending a request to an overdue peer

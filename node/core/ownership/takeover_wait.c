@@ -23,8 +23,10 @@ static bool is_overdue(const struct takeovers *takeovers, const struct job_takeo
                            (state && now_ms < state->takeover_silent_until_ms);
     uint64_t since_ms = MAX_OF(peer->asked_ms, state ? state->takeover_reply_ms : 0);
     *ret_silent_ms = now_ms - peer->asked_ms;
-    return now_ms - since_ms >= (is_known_silent ? TAKEOVER_WAIT_SHORT_MS : TAKEOVER_WAIT_MS) ||
-           peer->tries >= TAKEOVER_SILENT_TRIES;
+    uint64_t wait_ms = is_known_silent ? TAKEOVER_WAIT_SHORT_MS : TAKEOVER_WAIT_MS;
+    if (stall_of(takeovers->fleet, &peer->id) == MEMBER_STALL_NO_LINKS)
+        wait_ms = TAKEOVER_WAIT_NO_LINKS_MS;
+    return now_ms - since_ms >= wait_ms || peer->tries >= TAKEOVER_SILENT_TRIES;
 }
 
 bool takeover_wait_tick(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)

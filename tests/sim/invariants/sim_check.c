@@ -29,10 +29,11 @@
 #include <string.h>
 
 enum {
-    DISTURBED_MS = 60 * 1000, // duplicates are tolerated for this long after a fault
-    OVERDUE_MS = 4900,        // a takeover waits at least this long for a live node; allows for clock drift
-    START_MS = 1000,          // maximum delivery time of a START frame
-    STEP_GRACE_MS = 3000,     // runs claimed before a clock step may start this long after it
+    DISTURBED_MS = 60 * 1000,   // duplicates are tolerated for this long after a fault
+    OVERDUE_MS = 4900,          // a takeover waits at least this long for a live node; allows for clock drift
+    OVERDUE_NO_LINKS_MS = 1950, // the same for a node that has announced that it has no links
+    START_MS = 1000,            // maximum delivery time of a START frame
+    STEP_GRACE_MS = 3000,       // runs claimed before a clock step may start this long after it
 };
 
 void sim_check_deinit(struct sim_check *check)
@@ -139,10 +140,13 @@ static bool was_dead(const struct core *core, const struct node_id *id)
 }
 
 // Returns whether the core has stopped waiting for the node, which it may do only after a minimum time.
-static bool was_overdue(const struct sim *sim, const struct job *job, const struct sim_ownership *hold,
+static bool was_overdue(const struct sim_node *node, const struct job *job, const struct sim_ownership *hold,
                         const struct node_id *id)
 {
-    return jobs_awaits_reply(job, id) && sim->now_ms - hold->taking_ms >= OVERDUE_MS;
+    const enum member_stall stall = stall_of(&node->core->fleet, id);
+    const bool lacked_links = stall == MEMBER_STALL_NO_LINKS || stall == MEMBER_STALL_RECOVERING;
+    return jobs_awaits_reply(job, id) &&
+           node->sim->now_ms - hold->taking_ms >= (lacked_links ? OVERDUE_NO_LINKS_MS : OVERDUE_MS);
 }
 
 // Records a completed takeover as a promise by every node that answered, or that was asked and is neither
@@ -158,7 +162,7 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
     hold->taken_ms = sim->now_ms;
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
         const struct node_id *id = &sim->fleet->identities[i].id;
-        bool is_gone = was_dead(node->core, id) || was_overdue(sim, job, hold, id);
+        bool is_gone = was_dead(node->core, id) || was_overdue(node, job, hold, id);
         if (!(answered >> i & 1) && (!(asked >> i & 1) || is_gone))
             continue;
         struct sim_ownership *promise = hold_of(sim, job->name, i);
