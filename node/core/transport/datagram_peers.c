@@ -10,7 +10,6 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "node/core/transport/table_sync.h"
 #include "proto/transport/datagram_handshake_and_cipher.h"
 
 #include <stdlib.h>
@@ -122,13 +121,21 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
     }
 }
 
+void peers_request_authority(struct net *net, const struct node_id *node)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    buffer_add_u64(
+        &body, net->self->authority.has_fork ? 1 : authority_log_get_head(&net->self->authority).number + 1);
+    links_send(net, node, MESSAGE_AUTHORITY, buffer_view(&body));
+}
+
 // Opens a connection to the peer, whose handshake delivers the records that identify this node. The peer
 // needs them to answer this node's requests for a datagram session.
 static void introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     peer->introduced_ms = net->self->now_ms;
     links_connect(net, &peer->datagram.id, to);
-    sync_request_authority(net, &peer->datagram.id);
+    peers_request_authority(net, &peer->datagram.id);
 }
 
 // Sends the records that identify this node to a peer that does not reply, subject to rate limits. Once any

@@ -77,6 +77,8 @@ struct peer_state *peers_find(const struct peers *peers, const struct node_id *i
 bool peers_pair_key(void *context, const struct node_id *id, bool is_sending, struct hash *ret_key);
 // Updates the peer list from the directory. Returns false if the directory has not changed.
 bool peers_update(struct net *net);
+// Requests the authority log entries that `node` has beyond ours.
+void peers_request_authority(struct net *net, const struct node_id *node);
 // Repeats unanswered session requests.
 void peers_advance(struct net *net);
 uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX if idle

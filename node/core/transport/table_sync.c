@@ -266,20 +266,12 @@ bool sync_members(struct net *net, const struct node_id *from, struct bytes body
     return !reader.failed;
 }
 
-void sync_request_authority(struct net *net, const struct node_id *node)
-{
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    buffer_add_u64(
-        &body, net->self->authority.has_fork ? 1 : authority_log_get_head(&net->self->authority).number + 1);
-    links_send(net, node, MESSAGE_AUTHORITY, buffer_view(&body));
-}
-
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what)
 {
     if (what == GOSSIP_MEMBERS) {
         request_members(net, node, SYNC_MEMBERS);
     } else if (what == GOSSIP_AUTHORITY) {
-        sync_request_authority(net, node);
+        peers_request_authority(net, node);
     } else if (what == GOSSIP_TABLE && !is_in_bulk(net)) {
         start_reconcile(net, node, SYNC_DIRECTORY);
         start_reconcile(net, node, SYNC_TABLE);
@@ -371,7 +363,7 @@ static void request_missing(struct net *net, struct sync_waiting *kept)
             net->self->now_ms - sync->waiting[i].requested_ms < SYNC_RETRY_MS)
             return;
     kept->requested_ms = net->self->now_ms;
-    sync_request_authority(net, &kept->from);
+    peers_request_authority(net, &kept->from);
     start_reconcile(net, &kept->from, SYNC_DIRECTORY);
 }
 

@@ -46,8 +46,6 @@ void sync_on_first_peer(struct net *net, const struct node_id *node);
 // Records that `from` is sending us many job-table records at once, which briefly suspends table sync with
 // other peers. Set `is_new` if other peers may be missing the records too.
 void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
-// Requests the authority log entries that `node` has beyond ours.
-void sync_request_authority(struct net *net, const struct node_id *node);
 // Fetches a record that is too large to be gossiped, so that only its id was announced. Does nothing if this
 // node already has the record.
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);

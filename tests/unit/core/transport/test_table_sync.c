@@ -65,7 +65,7 @@ static void authority_log_is_sent_from_the_requested_entry(void **state)
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct buffer body = {0};
-    sync_request_authority(&core->net, &other);
+    peers_request_authority(&core->net, &other);
     struct reader reader = reader_of(support_core_last_sent(core, &other, MESSAGE_AUTHORITY));
     assert_int_equal(reader_u64(&reader), 3); // two operator entries are known, so entry 3 is next
     buffer_add_u64(&body, 2);
