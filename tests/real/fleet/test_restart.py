@@ -177,9 +177,9 @@ class Restart(fleet_case.FleetCase):
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
             listener.bind(path)
             listener.listen()
-            for offer, why in (("998 999 7 9.0  katydid agent", "differ too much"),
+            for offer, why in (("998 999 8 9.0  katydid agent", "differ too much"),
                                ("1 999 999 9.0 more  katydid agent", "cannot read"),
-                               ("1 999 7 9.0 more  katydid agent --warp", "does not accept")):
+                               ("1 999 8 9.0 more  katydid agent --warp", "does not accept")):
                 asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
                                           env=self.fleet.environment)
                 with listener.accept()[0] as call:
