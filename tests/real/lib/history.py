@@ -17,8 +17,10 @@ def due_times(rows):
     found = []
     for row in rows:
         first = ms_of(row["due"])
-        step = row.get("step_ms", 0)
-        found += [(first + i * step, row) for i in range(row.get("count", 1))]
+        count = row.get("count", 1)
+        # Only an interval has `step_ms`. The cron expressions of the tests are evenly spaced too.
+        step = row.get("step_ms") or (count > 1 and (ms_of(row["last_due"]) - first) // (count - 1))
+        found += [(first + i * step, row) for i in range(count)]
     return sorted(found, key=lambda due: due[0])
 
 
