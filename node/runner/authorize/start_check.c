@@ -178,18 +178,23 @@ static int rule_target(struct check *check)
     return 0;
 }
 
+// Returns true if the occurrence started too early because the clock was wrong, and may start again at its
+// real due time. A clock offset may be forged, so it counts only if the start is charged to the rate limit.
+// Without an offset, the due time must have come, so that the repeat cannot be early too.
+static bool was_early(const struct check *check)
+{
+    const int64_t offset_ms = check->start->clock_offset_ms;
+    return (offset_ms ? check->costs_period : check->key.due_ms <= check->context->wall_ms) &&
+           replay_guard_was_early(check->context->replay_guard, &check->key, offset_ms);
+}
+
 static int verify_attempt(struct check *check)
 {
     unsigned attempt = check->start->attempt;
     // A rollout may use up to LIMIT_ATTEMPT_MAX attempts, because each resume retries its failed tasks.
     bool is_rolling = check->definition.fanout.kind == SPREAD_ROLLING;
     unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
-    // An occurrence that started too early because the clock was wrong may start again at its real due time.
-    // The rate limit on interval jobs keeps a compromised network process from using this to run a job more
-    // often.
-    bool was_early =
-        replay_guard_was_early(check->context->replay_guard, &check->key, check->start->clock_offset_ms);
-    unsigned last = was_early ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
+    unsigned last = was_early(check) ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
     if (attempt > max || attempt > LIMIT_ATTEMPT_MAX)
         return check_deny(check, REASON_ATTEMPT_LIMIT, attempt, MIN_OF(max, (unsigned)LIMIT_ATTEMPT_MAX));
     if (last >= attempt)

@@ -286,6 +286,9 @@ static void fill_in_runs_are_limited_to_one_per_period(void **state)
     start.cause_record.b[0] = 1;
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "attempt");
+    start.clock_offset_ms = -10 * 60000; // posing as the repeat of a start that came too early
+    start.generation++;
+    support_attack_denied(runner, &start, 5, "attempt");
     start.cause_record.b[0] = 2;
     support_attack_started(runner, &start);
     start.cause_record.b[0] = 3;
@@ -450,6 +453,9 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
     start.generation = 2;
     support_attack_denied(runner, &start, 5, "has already started");
+    start.clock_offset_ms = -300 * 60000LL; // posing as the repeat of a start that came too early
+    support_attack_denied(runner, &start, 5, "has already started");
+    start.clock_offset_ms = 0;
     start.due_ms = request.from_ms;
     support_attack_started(runner, &start);
     start.targeted = true;
