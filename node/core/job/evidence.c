@@ -123,14 +123,17 @@ static struct survey survey_nodes(const struct jobs *jobs, const struct job *job
 
 // --- combining the knowledge of several nodes ---
 
+static bool is_outdated(const struct evidence_claim *claim, int64_t lost_ms)
+{
+    return claim->lost_ms != EVIDENCE_COMPLETE && claim->lost_ms + EVIDENCE_PARTITION_MS < lost_ms;
+}
+
 // Returns the horizon of `claim` among nodes of which one reached the offline nodes until `lost_ms`. A node
 // that lost them much earlier has its own history of the time between, but knows nothing of theirs. It must
 // not vouch for the events and run requests that the other node brings along.
 static int64_t horizon_among(const struct evidence_claim *claim, int64_t lost_ms)
 {
-    bool is_outdated =
-        claim->lost_ms != EVIDENCE_COMPLETE && claim->lost_ms + EVIDENCE_PARTITION_MS < lost_ms;
-    return is_outdated ? MAX_OF(claim->horizon_ms, lost_ms) : claim->horizon_ms;
+    return is_outdated(claim, lost_ms) ? MAX_OF(claim->horizon_ms, lost_ms) : claim->horizon_ms;
 }
 
 static struct evidence_claim combine(const struct evidence_claim *a, const struct evidence_claim *b)
@@ -174,6 +177,10 @@ void evidence_complete_takeover(const struct jobs *jobs, struct job *job)
 {
     const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.skips_answered = true}).claim;
     job->evidence.known = combine(&own, &job->evidence.replies);
+    // If this node saw the latest loss itself, later surveys cover it. Keeping the time would make a node
+    // that has long been offline look like a partition once the recently lost one is back.
+    if (own.lost_ms != EVIDENCE_COMPLETE && !is_outdated(&own, job->evidence.known.lost_ms))
+        job->evidence.known.lost_ms = EVIDENCE_COMPLETE;
     job->evidence.takeover_ms = jobs->self->now_ms;
 }
 
