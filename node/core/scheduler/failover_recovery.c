@@ -303,8 +303,11 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
 {
     const struct attempt *ended = attempts_last_ended(due);
     int64_t at_ms = MAX_OF(plan->first_ms, plan->open ? plan->open->claimed_ms : 0);
-    // A node that lost a run in a crash notices only when it is back. Others may have repeated the run since.
-    if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
+    // An orderly stop records when the run ended. After a crash the node notices the loss only when it is
+    // back, and others may have repeated the run at any time since the claim.
+    if (!plan->open && ended && ended->loss == ATTEMPTS_LOSS_STOPPED)
+        at_ms = ended->ended_ms;
+    else if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
         at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
     if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)

@@ -120,10 +120,13 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     if (!state->compiled)
         return;
     // Before the first skip record of a suspension, record any unhandled due times from before the suspension
-    // as missed.
+    // as missed. A pause applies to every node, so its due times are not left open. If a node did not know of
+    // the pause and ran one, that result outranks the skip record.
     if (!*range_ms) {
-        open_hold_due_times(schedule->jobs, job, state, until_ms);
-        (void)misfire_miss(schedule, job, state, MIN_OF(job->suspension->from_ms, until_ms));
+        const int64_t before_ms = MIN_OF(job->suspension->from_ms, until_ms);
+        const bool is_paused = reason_code(skip.reason) == REASON_PAUSED && job->suspension->from_ms;
+        open_hold_due_times(schedule->jobs, job, state, is_paused ? before_ms : until_ms);
+        (void)misfire_miss(schedule, job, state, before_ms);
     }
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
