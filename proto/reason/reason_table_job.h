@@ -56,6 +56,7 @@
     ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
         "earlier runs are left open because they may have run on a node that has not answered[, such as " \
         "{node}]|; reconnect it, or expel it if it is gone for good") \
+    ROW(OPEN_LIST_FULL, OTHER, "too many are open to list them all, so some may get no record") \
     ROW(MAY_HAVE_RUN, OTHER, "may have run on a node that has not answered[, such as {node}]") \
     ROW(OUTCOME_UNKNOWN, OTHER, \
         "unknown whether it ran: the nodes that could know did not come back[, such as {node}]") \

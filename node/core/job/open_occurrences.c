@@ -155,6 +155,7 @@ static void join_oldest(struct job *job)
             second->first_ms = MIN_OF(first->first_ms, second->first_ms);
             second->last_ms = MAX_OF(first->last_ms, second->last_ms);
             open_replace(job, first, NULL);
+            job->open->was_full = true;
             return;
         }
 }
@@ -213,8 +214,12 @@ bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_k
     if (at_ms >= evidence_cause_horizon_ms(jobs, job) || attempts_find(&job->attempts, key))
         return false;
     open_note_waiting(job);
-    if (!open_find(job, &item) && job->open->count - count_ranges(job->open) < OPEN_CAUSE_MAX)
+    if (open_find(job, &item))
+        return true;
+    if (job->open->count - count_ranges(job->open) < OPEN_CAUSE_MAX)
         add_item(job, &item);
+    else
+        job->open->was_full = true;
     return true;
 }
 
@@ -320,9 +325,12 @@ static void update_warning(struct jobs *jobs, struct job *job)
     struct reason warning = {0};
     if (job->ownership.role == OWNER_STATE_OWNER && (open->count || open->is_waiting))
         warning = reason_make(REASON_EARLIER_RUNS_UNKNOWN, evidence_awaited_name(jobs, job));
+    if (warning.packed[0] && open->was_full)
+        reason_append(&warning, REASON_CONST(OPEN_LIST_FULL));
     if (strcmp(open->warning ? open->warning : "", warning.packed) == 0)
         return;
-    if (!open->warning)
+    if (!open->warning || (reason_find(warning.packed, REASON_OPEN_LIST_FULL) &&
+                           !reason_find(open->warning, REASON_OPEN_LIST_FULL)))
         event_log_write(jobs->self, job, NULL, warning.packed);
     free(open->warning);
     open->warning = warning.packed[0] ? base_copy_text(warning.packed) : NULL;

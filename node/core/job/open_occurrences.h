@@ -24,7 +24,7 @@ struct trigger_state;
 #define OPEN_META_PREFIX "open/" // followed by the job's name
 
 enum {
-    // Events and run requests listed per job. Further ones are not started either, but are not shown.
+    // Events and run requests listed per job. Further ones are not started either; the warning says so.
     OPEN_CAUSE_MAX = 64,
     OPEN_RANGE_MAX = MESSAGE_OPEN_MAX, // ranges of due times per job; beyond this, the oldest are joined
     OPEN_NEWEST_COUNT = 16,
@@ -44,6 +44,7 @@ struct open_occurrences {
     size_t count, capacity;
     bool is_waiting;   // the owner has postponed something since it last reviewed the job, listed or not
     bool is_unwritten; // the list differs from the one on disk
+    bool was_full;     // an item was left out, or two ranges were joined
     char *warning;     // owned; what `status` shows while anything is open, or NULL
     uint64_t review_ms, interval_ms; // monotonic time of the next review, and the time since the last one
     size_t next;                     // index of the next item to query in the current review

@@ -241,6 +241,27 @@ static void stale_replica_does_not_repeat_a_claimed_run(void **state)
     expect_settled(sim, 1);
 }
 
+// The other node repeated the run that the shutdown had ended.
+static void boot_without_network_does_not_repeat_a_stopped_run(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(17, 2, START);
+    struct sim_job job = daily_in(sim, "daily", SECONDS(40));
+    job.work[0] = "for=30000";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(55));
+    struct sim_node *owner = scenario_owner(sim, "daily");
+    sim_node_shut_down(owner);
+    sim_run(sim, MINUTES(2));
+    isolate_all(sim);
+    sim_node_switch_on(owner);
+    sim_run(sim, MINUTES(1));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "daily"), 2);
+    scenario_end(sim);
+}
+
 static void boot_without_network_days_later_repeats_nothing(void **state)
 {
     (void)state;
@@ -493,6 +514,36 @@ static void late_upstream_result_does_not_deny_a_run(void **state)
     expect_settled(sim, 2);
 }
 
+static void find_full_list(const struct control_reply *reply, void *context)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
+        *(bool *)context |= reason_find(reply->is.status.problems[i], REASON_OPEN_LIST_FULL) != NULL;
+}
+
+static void status_says_when_not_all_open_events_are_listed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(16, 5, START);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "deploy", .waits = &ON_DEPLOY});
+    sim_run(sim, MINUTES(1));
+    struct sim_node *node = first_of(sim, 31 & ~replicas_of(sim, "main/deploy"));
+    for (size_t i = 0; i <= OPEN_CAUSE_MAX; i++) {
+        if (i < 50) // stay below the hourly limit on events
+            emit(node);
+        else
+            scenario_run_now(node, "deploy");
+        sim_run(sim, SECONDS(3));
+    }
+    isolate_all(sim);
+    sim_run(sim, MINUTES(1));
+    bool is_shown = false;
+    scenario_request(node, &(struct control_request){.kind = CONTROL_STATUS, .job = ""}, find_full_list,
+                     &is_shown);
+    assert_true(is_shown);
+    sim_net_heal_all(sim);
+    expect_settled(sim, OPEN_CAUSE_MAX + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -504,6 +555,7 @@ int main(void)
         cmocka_unit_test(late_upstream_result_does_not_deny_a_run),
         cmocka_unit_test(nodes_dying_in_turn_repeat_nothing),
         cmocka_unit_test(stale_replica_does_not_repeat_a_claimed_run),
+        cmocka_unit_test(boot_without_network_does_not_repeat_a_stopped_run),
         cmocka_unit_test(boot_without_network_days_later_repeats_nothing),
         cmocka_unit_test(job_moved_by_an_edit_repeats_nothing),
         cmocka_unit_test(interval_from_the_end_does_not_start_early),
@@ -514,6 +566,7 @@ int main(void)
         cmocka_unit_test(it_is_closed_as_unknown_after_a_day),
         cmocka_unit_test(node_that_is_long_offline_does_not_prevent_catch_up),
         cmocka_unit_test(pinned_and_per_node_jobs_catch_up_alone),
+        cmocka_unit_test(status_says_when_not_all_open_events_are_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
