@@ -63,16 +63,19 @@ static void expect_nothing_open(struct sim *sim, int64_t limit_ms)
                      expect_known, NULL);
 }
 
+static void restart(struct sim_node *node, uint64_t pause_ms)
+{
+    sim_node_shut_down(node);
+    sim_run(node->sim, SECONDS(3));
+    sim_node_switch_on(node);
+    sim_run(node->sim, pause_ms);
+}
+
 static void restart_in_turn(struct sim *sim, uint64_t pause_ms)
 {
-    for (size_t i = 0; i < sim->node_count; i++) {
-        if (!sim->nodes[i]->is_on)
-            continue;
-        sim_node_shut_down(sim->nodes[i]);
-        sim_run(sim, SECONDS(3));
-        sim_node_switch_on(sim->nodes[i]);
-        sim_run(sim, pause_ms);
-    }
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->is_on)
+            restart(sim->nodes[i], pause_ms);
 }
 
 static void for_each_job(struct sim *sim, void (*act)(struct sim_node *node, const char *name))
@@ -165,12 +168,31 @@ static void node_that_is_long_offline_leaves_nothing_open(void **state)
     maintain_fleets(MINUTES(15));
 }
 
+// After both restarts, no node remembers that the third was already offline when the run was claimed.
+static void run_stopped_by_a_restart_starts_again(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 3, START);
+    sim_node_shut_down(sim->nodes[2]);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "long",
+                                                     .every_ms = HOURS(24),
+                                                     .anchor_ms = sim_wall_ms(sim) + 60000,
+                                                     .work = {"for=600000"}});
+    sim_run(sim, MINUTES(2));
+    struct sim_node *owner = scenario_owner(sim, "long");
+    restart(scenario_other(sim, owner), SECONDS(40));
+    restart(owner, SECONDS(40));
+    assert_int_equal(scenario_starts(sim, "long"), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_fleet_leaves_nothing_open),
         cmocka_unit_test(node_that_just_went_offline_leaves_nothing_open),
         cmocka_unit_test(node_that_is_long_offline_leaves_nothing_open),
+        cmocka_unit_test(run_stopped_by_a_restart_starts_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
