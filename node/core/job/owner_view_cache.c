@@ -14,23 +14,43 @@
 
 #include <string.h>
 
-// Returns the time from which a member that came back online may own jobs again, or 0 if it may now. There is
-// no delay for a peer first seen right after our own start. There is none for this node itself either: if its
-// jobs moved while it was offline, peers refuse its takeover, and it waits after that refusal
-// (ownership/takeover.c).
-static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
+// Returns when this node itself came back: its start, or the end of its isolation. It was isolated if even
+// the two peers that it has known to be online for the longest time appeared together. Otherwise, after a
+// switch or a hub has failed, every node would take all others for returning and compete for every job.
+static uint64_t own_return_ms(const struct jobs *jobs)
 {
-    if (!member || member->confirmed_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
+    const struct members *members = gossip_members(jobs->fleet->gossip);
+    uint64_t first_ms = UINT64_MAX, second_ms = UINT64_MAX;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct members_node *member = members->nodes[i];
+        if (members_is_self(members, member) || !members_is_counted(member))
+            continue;
+        second_ms = MIN_OF(second_ms, MAX_OF(first_ms, member->confirmed_ms));
+        first_ms = MIN_OF(first_ms, member->confirmed_ms);
+    }
+    const bool was_isolated = second_ms != UINT64_MAX && second_ms - first_ms <= OWNER_SETTLE_MS;
+    return MAX_OF(jobs->fleet->returned_ms, was_isolated ? first_ms : 0);
+}
+
+// Returns the time from which a member that came back online may own jobs again, or 0 if it may now. There is
+// no delay for a peer first seen right after `returned_ms`, our own return. There is none for this node
+// itself either: if its jobs moved while it was offline, peers refuse its takeover, and it waits after that
+// refusal (ownership/takeover.c).
+static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member,
+                                   uint64_t returned_ms)
+{
+    if (!member || member->confirmed_ms <= returned_ms + OWNER_SETTLE_MS)
         return 0;
     uint64_t until_ms = member->confirmed_ms + fleet_returning_ms(jobs->fleet);
     return until_ms > jobs->self->now_ms ? until_ms : 0;
 }
 
-static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry)
+static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry,
+                uint64_t returned_ms)
 {
     bool is_self = node_id_equal(&entry->id, &jobs->self->id);
     const struct members_node *member = is_self ? NULL : gossip_find(jobs->fleet->gossip, &entry->id);
-    uint64_t until_ms = returning_until_ms(jobs, member);
+    uint64_t until_ms = returning_until_ms(jobs, member, returned_ms);
     struct owner_view_node *node = APPEND(view->nodes, view->count, view->capacity);
     *node = (struct owner_view_node){.entry = entry,
                                      .rank = {.id = entry->id, .weight = entry->weight},
@@ -105,9 +125,10 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
         return view;
     view->key = key;
     view->count = 0;
+    const uint64_t returned_ms = own_return_ms(jobs);
     for (const struct directory_node *entry = NULL; (entry = directory_next(&jobs->self->directory, entry));)
         if (!entry->is_revoked && fleet_is_counted(jobs->fleet, &entry->id))
-            add(jobs, view, entry);
+            add(jobs, view, entry, returned_ms);
     view->own = NULL;
     for (size_t i = 0; i < view->count; i++)
         if (node_id_equal(&view->nodes[i].rank.id, &jobs->self->id))

@@ -94,6 +94,39 @@ static void hub_with_thirty_spokes_misses_nothing(void **state)
     scenario_end(sim);
 }
 
+// Without the hub, each spoke owns every job. They must agree on one owner quickly once it is back.
+static void spokes_agree_on_owners_when_the_hub_returns(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(4, 16, "2026-09-22 10:00:00");
+    scenario_wait(sim, scenario_all_connected, NULL, SECONDS(30));
+    sim_net_star(sim, HUB);
+    sim_run(sim, SECONDS(30));
+    for (size_t i = 0; i < FREE_COUNT; i++)
+        scenario_define(sim->nodes[HUB], &(struct sim_job){.name = JOBS[i], .every_ms = SECONDS(20)});
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(sim->nodes[HUB]);
+    sim_run(sim, SECONDS(20));
+    sim_node_switch_on(sim->nodes[HUB]);
+    uint64_t ownerless_ms[FREE_COUNT] = {0};
+    for (uint64_t ms = 0; ms < SECONDS(20); ms += 100) {
+        sim_run(sim, 100);
+        for (size_t i = 0; i < FREE_COUNT; i++) {
+            bool has_owner = false;
+            for (size_t k = 0; k < sim->node_count; k++) {
+                const struct core *core = sim->nodes[k]->core;
+                const struct job *job =
+                    core ? jobs_find(&core->jobs, sim_jobs_find(sim, JOBS[i])->full) : NULL;
+                has_owner |= job && job->ownership.role == OWNER_STATE_OWNER;
+            }
+            ownerless_ms[i] += has_owner ? 0 : 100;
+        }
+    }
+    for (size_t i = 0; i < FREE_COUNT; i++)
+        assert_in_range(ownerless_ms[i], 0, SECONDS(4));
+    scenario_end(sim);
+}
+
 // Only the first two nodes can be dialled. The others get new ports whenever a mapping has expired.
 static void fleet_behind_nat_stays_whole_while_quiet(void **state)
 {
@@ -207,6 +240,7 @@ static void returning_node_makes_no_owner_retake_its_jobs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(spokes_agree_on_owners_when_the_hub_returns),
         cmocka_unit_test(hub_with_thirty_spokes_misses_nothing),
         cmocka_unit_test(fleet_behind_nat_stays_whole_while_quiet),
         cmocka_unit_test(fleet_without_udp_survives_thirty_percent_loss),
