@@ -155,10 +155,9 @@ static enum attempts_loss loss_of(const struct ledger_result *result)
     if (result->status != LEDGER_LOST || !result->started_ms)
         return ATTEMPTS_LOSS_NONE;
     enum reason_code code = reason_code(result->reason);
-    return code == REASON_MACHINE_RESTARTED ? ATTEMPTS_LOSS_MACHINE_DIED
-           : code == REASON_AGENT_DIED      ? ATTEMPTS_LOSS_AGENT_DIED
-           : code == REASON_AGENT_STOPPED   ? ATTEMPTS_LOSS_STOPPED
-                                            : ATTEMPTS_LOSS_NONE;
+    return code == REASON_MACHINE_RESTARTED || code == REASON_AGENT_DIED ? ATTEMPTS_LOSS_DIED
+           : code == REASON_AGENT_STOPPED                                ? ATTEMPTS_LOSS_STOPPED
+                                                                         : ATTEMPTS_LOSS_NONE;
 }
 
 void attempts_result(struct attempt_table *table, const struct ledger_result *result,

@@ -20,9 +20,8 @@
 
 enum attempts_loss { // what ended a lost attempt, according to its result
     ATTEMPTS_LOSS_NONE,
-    ATTEMPTS_LOSS_STOPPED,      // the agent was stopped in an orderly way
-    ATTEMPTS_LOSS_AGENT_DIED,   // the agent was killed or crashed
-    ATTEMPTS_LOSS_MACHINE_DIED, // the machine lost power, crashed or was reset
+    ATTEMPTS_LOSS_STOPPED, // the agent was stopped in an orderly way
+    ATTEMPTS_LOSS_DIED,    // the agent was killed or crashed, or its machine lost power or was reset
 };
 
 #define ATTEMPTS_CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered

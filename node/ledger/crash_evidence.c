@@ -8,7 +8,7 @@ struct tally {
     // The first attempt that counted, and its occurrence
     const struct attempt *first;
     const struct attempts_row *first_due;
-    uint64_t generations[CRASH_REPEAT_COUNT]; // of its executor's agents that went down with the machine
+    uint64_t generations[CRASH_REPEAT_COUNT]; // of its executor's agents that died
     size_t generation_count;
 };
 
@@ -41,7 +41,7 @@ static bool is_death(const struct tally *tally, const struct attempts_row *due, 
     bool is_silent = attempt->status == LEDGER_OPEN &&
                      (attempt == lost || attempt->number < attempts_last_attempt(due)) &&
                      is_last_claim(due, attempt);
-    bool is_reported = attempt->status == LEDGER_LOST && attempt->loss >= ATTEMPTS_LOSS_AGENT_DIED;
+    bool is_reported = attempt->status == LEDGER_LOST && attempt->loss == ATTEMPTS_LOSS_DIED;
     return (is_silent || is_reported) &&
            !(evidence->is_refuted && evidence->is_refuted(evidence->context, attempt)) &&
            (is_reported || !was_stopped(tally->table, attempt));
@@ -57,11 +57,11 @@ static bool is_same_cut(const struct tally *tally, const struct attempts_row *du
            ledger_epoch_compare(&attempt->epoch, &first->epoch) == 0;
 }
 
-// Counts a death of the first node's machine. Runs that went down together count once. Returns true at
+// Counts a death of the first node. Runs that went down together count once. Returns true at
 // CRASH_REPEAT_COUNT.
 static bool add_repeat(struct tally *tally, const struct attempt *attempt)
 {
-    bool is_new = attempt->loss == ATTEMPTS_LOSS_MACHINE_DIED;
+    bool is_new = attempt->loss == ATTEMPTS_LOSS_DIED;
     for (size_t i = 0; i < tally->generation_count; i++)
         is_new &= tally->generations[i] != attempt->generation;
     if (is_new)

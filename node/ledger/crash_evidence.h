@@ -1,6 +1,6 @@
 // crash_evidence.h - decides from the attempt table whether a job seems to crash the nodes that run it.
 //
-// A job is suspect once two nodes have died while running it, or one machine CRASH_REPEAT_COUNT times. Only
+// A job is suspect once two nodes have died while running it, or one node CRASH_REPEAT_COUNT times. Only
 // unclean deaths count. The evidence for one is a `lost` result that says that the agent or the machine died,
 // or the silence of a node that has not come back. An orderly stop does not count, and neither does a
 // partition once it has healed. scheduler/poison_guard.h acts on the answer.

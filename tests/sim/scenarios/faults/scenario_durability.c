@@ -102,6 +102,25 @@ static void boot_loop_ends_after_three_crashes(void **state)
     }
 }
 
+// The machine stays up, as when a job brings down the container that the agent runs in.
+static void job_that_kills_its_agent_is_stopped_after_three_deaths(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 1, BEGIN);
+    const struct sim_job job = {.name = "relay", .every_ms = SECONDS(10), .work = {"for=9000"}};
+    scenario_define(sim->nodes[0], &job);
+    for (size_t deaths = 0, s = 0; s < 180; s++) {
+        sim_run(sim, SECONDS(1));
+        if (scenario_starts(sim, "relay") == deaths)
+            continue;
+        deaths = scenario_starts(sim, "relay");
+        sim_node_kill(sim->nodes[0]);
+        sim_node_start(sim->nodes[0]);
+    }
+    assert_int_equal(scenario_starts(sim, "relay"), 3);
+    scenario_end(sim);
+}
+
 static void rerun_after_a_death_is_listed_before_the_node_returns(void **state)
 {
     (void)state;
@@ -293,6 +312,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(job_that_cuts_its_power_is_repeated_only_as_allowed),
         cmocka_unit_test(boot_loop_ends_after_three_crashes),
+        cmocka_unit_test(job_that_kills_its_agent_is_stopped_after_three_deaths),
         cmocka_unit_test(rerun_after_a_death_is_listed_before_the_node_returns),
         cmocka_unit_test(claim_that_never_started_is_no_duplicate),
         cmocka_unit_test(repeat_of_a_failed_run_is_listed_but_its_retry_is_not),
