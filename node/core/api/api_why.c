@@ -84,10 +84,11 @@ static void query_event_log(struct api *api, struct answer *answer)
 }
 
 // Returns how far past `at_ms` to search for a run. Runs triggered by events are recorded to the millisecond,
-// but users type only a whole second or minute.
+// but users type only a whole second or minute. A time with milliseconds may be a run's KATYDID_DUE, which is
+// the time of its cause, whereas the run is recorded when it is claimed.
 static int64_t precision_ms(int64_t at_ms)
 {
-    return at_ms % 60000 == 0 ? 59999 : at_ms % 1000 == 0 ? 999 : 0;
+    return at_ms % 60000 != 0 && at_ms % 1000 == 0 ? 999 : 59999;
 }
 
 // Returns true if `at_ms` is a whole second and `due_ms` falls within that second. Users see due times

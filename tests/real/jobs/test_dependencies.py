@@ -30,6 +30,14 @@ class OneNode(fleet_case.FleetCase):
         self.assertIn("job=main/b", self.node.run("logs", "c").stdout)
         self.assertIn("after a ok", self.node.run("why", "b").stdout)
 
+    def test_why_finds_a_dependent_run_by_its_due_time(self):
+        self.node.add("a", "--every", "30d", "--", "true")
+        self.node.add("b", "--after", "a", "--", "printenv", "KATYDID_DUE")
+        self.node.run("run", "a")
+        self.wait_ends("b", 1)
+        due = self.node.run("logs", "b").stdout.strip()
+        self.assertIn("after a ok", self.node.run("why", "b", due).stdout)
+
     def test_success_and_failure_trigger_different_jobs(self):
         self.node.add("a", "--every", "30d", "--shell", "exit 3")
         self.node.add("good", "--after", "a", "--", "true")
