@@ -53,6 +53,8 @@ class OutboundOnly(fleet_case.FleetCase):
         self.wait_for_paths(two, two=("outbound_only", None))
         self.wait_for_paths(one, two=("outbound_only", None))
         self.assert_healthy(one, "two outbound only")
+        self.assertIn("a firewall or NAT", two.run("invite").stderr)
+        self.assertNotIn("a firewall or NAT", one.run("invite").stderr)
         self.fleet.network.firewall(two.index, "accept")
         self.wait_for_paths(two, two=("direct", None))
 

@@ -111,6 +111,18 @@ static int load_addresses(struct inviting *inviting)
     return COMMAND_DONE;
 }
 
+// Warns if this node cannot be dialled. The token can still work for a machine on the same side of the NAT.
+static int check_reachable(struct client *client)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (reply.is.member.self && reply.is.member.path == CONTROL_PATH_OUTBOUND_ONLY)
+            print_notice("a firewall or NAT keeps other nodes from connecting to this one; if `join` fails, "
+                         "create the invite on a node that `katydid members` shows as direct");
+    return client_end(client);
+}
+
 // ---- the token ----
 
 static void sign_invite(struct session *session, struct invite *invite)
@@ -162,6 +174,7 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     RETURN_IF_ERROR(plan_replacement(line, inviting));
     RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
     RETURN_IF_ERROR(load_addresses(inviting));
+    RETURN_IF_ERROR(check_reachable(&inviting->session.client));
     RETURN_IF_ERROR(put_invite(inviting));
     print_token(line, inviting);
     return COMMAND_DONE;
