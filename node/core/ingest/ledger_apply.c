@@ -337,7 +337,7 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
     if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
         !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
         return;
-    ledger_writer_apply_result(job, result, &row->signer);
+    ledger_writer_apply_result(ingest->jobs, job, result, &row->signer);
     correct_times(ingest, job, ledger_result_ended_ms(result, 0));
     // Pass false, because a result does not prove that earlier due times were handled. After a disk failure,
     // a node may report a run although its claims for earlier due times were lost.

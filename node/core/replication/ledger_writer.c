@@ -6,6 +6,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/circuit_breaker.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/limits.h"
 #include "proto/record/ledger_records.h"
 
@@ -52,7 +53,16 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
-void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
+// Returns true if the command failed and will be retried, so that the outcome of the run is still open.
+static bool awaits_retry(const struct jobs *jobs, const struct job *job, const struct ledger_result *result)
+{
+    if (!ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE) || !job->row || job->spec.fanout_kind)
+        return false;
+    const struct definition *definition = jobs_definition(jobs, job);
+    return definition && retry_is_wanted(definition, result->attempt, result->status, result->ended_ms);
+}
+
+void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer)
 {
     attempts_result(&job->attempts, result, signer);
@@ -61,7 +71,7 @@ void ledger_writer_apply_result(struct job *job, const struct ledger_result *res
     if (job->breaker && !is_task)
         breaker_result(job->breaker, result);
     int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
-    if (!is_task)
+    if (!is_task && !awaits_retry(jobs, job, result))
         jobs_update_last(&job->outcomes.last, result->status,
                          result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
     for (uint32_t i = 0; has_duration && i < result->count; i++) {

@@ -131,7 +131,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .definition = run->start.definition,
                                    .usage = admission_usage(schedule, run)};
     if (job)
-        ledger_writer_apply_result(job, &result, &schedule->self->id);
+        ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     runs_end(schedule->runs, run);
     if (!job || !coalesce_result(schedule->runs, job, &result)) {
         runs_result_queued(schedule->runs, &result.run);
@@ -174,7 +174,7 @@ static void report_abandoned(struct schedule *schedule, const struct run *run, s
                                          .count = 1,
                                          .generation = run->start.generation,
                                          .definition = run->start.definition};
-    ledger_writer_apply_result(job, &result, &schedule->self->id);
+    ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
 }

@@ -110,7 +110,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.count = 1;
     result.generation = attempt->generation;
     result.definition = job->spec.definition_id;
-    ledger_writer_apply_result(job, &result, &schedule->self->id);
+    ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
     answer_run_ended(schedule->answers, &result);
