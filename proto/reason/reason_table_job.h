@@ -54,8 +54,7 @@
     ROW(EVENT_RATE_LIMIT, OTHER, "expired: the limit of {limit:number} events an hour was exceeded") \
     /* Occurrences that may have run on another node */ \
     ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
-        "earlier runs are left open because they may have run on a node that has not answered[, such as " \
-        "{node}]|; reconnect it, or expel it if it is gone for good") \
+        "earlier runs stay open until the nodes that may have run them answer[, such as {node}]") \
     ROW(OPEN_LIST_FULL, OTHER, "too many are open to list them all, so some may get no record") \
     ROW(MAY_HAVE_RUN, OTHER, "may have run on a node that has not answered[, such as {node}]") \
     ROW(OUTCOME_UNKNOWN, OTHER, \
@@ -168,7 +167,7 @@
     /* What triggered a run */ \
     ROW(BACKFILL, OTHER, "backfill") \
     ROW(BY_BOOT, OTHER, "boot") \
-    ROW(BY_FILL_IN, OTHER, "its interval, while the clock repeats times that already ran") \
+    ROW(BY_FILL_IN, OTHER, "fill-in run, because the clock went back") \
     ROW(BY_FILE, OTHER, "a file change") \
     ROW(BY_EVENT, OTHER, "event {event} from {source}") \
     ROW(BY_EXPIRED_EVENT, OTHER, "an event that has expired") \

@@ -143,7 +143,9 @@
         "no other node is reachable: check the network; if the other nodes have new addresses, run " \
         "`katydid rejoin ADDRESS` with one of them") \
     ROW(FINDING_NODE_OFFLINE, OTHER, \
-        "node {node} has been offline for {silent:duration}; to remove it permanently, run `katydid expel " \
+        "node {node} has been offline for {silent:duration}; to find out why, run `katydid doctor`") \
+    ROW(FINDING_NODE_LONG_OFFLINE, OTHER, \
+        "node {node} has been offline for {silent:duration}; if it is gone for good, run `katydid expel " \
         "{node}`") \
     ROW(FINDING_NO_ANSWER, OTHER, \
         "node {node} did not answer, so this report may be incomplete|; run `katydid status` there") \
@@ -160,7 +162,7 @@
         "node {node} is degraded: its clock is not trusted|; run `katydid status` there") \
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
         "node {node} does not answer takeover requests, so some runs may be duplicated; run " \
-        "`katydid doctor` there, or `katydid expel {node}`") \
+        "`katydid doctor` there") \
     ROW(FINDING_NODE_STALLED, OTHER, \
         "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \

@@ -22,6 +22,14 @@ static bool is_rate_limited(const char *problem)
     return reason_find(problem, REASON_EVENTS_QUEUED) || reason_find(problem, REASON_UPSTREAM_TOO_FREQUENT);
 }
 
+// Returns what the problem means for the job, such as "will not run".
+static const char *effect_of(const char *problem, bool is_plural)
+{
+    if (reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
+        return is_plural ? "have open runs" : "has open runs";
+    return is_rate_limited(problem) ? "hit a rate limit" : "will not run";
+}
+
 static bool has_any(const char *problem, const enum reason_code *codes, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -49,7 +57,7 @@ static void advise_problem(struct doctor_context *doctor, const struct job_facts
         report_command(&doctor->report, "katydid resume %s", facts->name);
     else if (reason_class(problem) == REASON_CLASS_BLACKOUT)
         report_command(&doctor->report, "katydid next %s", facts->name);
-    else if (is_rate_limited(problem))
+    else if (is_rate_limited(problem) || reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
         report_command(&doctor->report, "katydid runs %s", facts->name);
     else if (reason_find(problem, REASON_ZONE_UNKNOWN) || reason_find(problem, REASON_NO_NODE_KNOWS_ZONE))
         host_check_advise_zones(doctor);
@@ -105,7 +113,7 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                    facts->alike_count
                        ? print_format(" and %s", print_count(facts->alike_count, "more job").text).text
                        : "",
-                   is_rate_limited(facts->problem) ? "hit a rate limit" : "will not run",
+                   effect_of(facts->problem, facts->alike_count > 0),
                    local_time_reason_brief(doctor->zone.zone, facts->problem, doctor->now_ms).text);
         advise_problem(doctor, facts);
     } else if (facts->missing) {

@@ -33,6 +33,7 @@ enum {
     EXPIRY_WARNING_MS = 3 * 24 * 3600 * 1000, // warn this long before an operator's grant expires
     // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
     CURSOR_AHEAD_MS = 15000,
+    EXPEL_ADVICE_MS = 3600 * 1000, // expelling cannot be undone, so it is not suggested for a shorter outage
 };
 
 struct found {
@@ -226,8 +227,9 @@ static void find_dead(const struct api *api, struct found *found)
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
         const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->contact_ms, api->self->booted_ms);
-        add_problem(found, about(CONTROL_OF_NODE, name),
-                    reason_make(REASON_FINDING_NODE_OFFLINE, name, silent_ms / 1000 * 1000));
+        const enum reason_code code =
+            silent_ms < EXPEL_ADVICE_MS ? REASON_FINDING_NODE_OFFLINE : REASON_FINDING_NODE_LONG_OFFLINE;
+        add_problem(found, about(CONTROL_OF_NODE, name), reason_make(code, name, silent_ms / 1000 * 1000));
     }
 }
 

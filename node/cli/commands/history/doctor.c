@@ -26,6 +26,7 @@ static const struct advice {
     bool is_remote;      // the command must be run on the node that the finding is about
 } ADVICE[] = {
     {REASON_FINDING_NODE_OFFLINE, NULL, NULL, false},
+    {REASON_FINDING_NODE_LONG_OFFLINE, NULL, NULL, false},
     {REASON_FINDING_NODE_CLOCK_UNTRUSTED, NULL, NULL, false},
     {REASON_FINDING_ZONE_UNKNOWN, NULL, NULL, false},
     {REASON_FINDING_NODE_DISK_FULL, "node", "katydid status", true},

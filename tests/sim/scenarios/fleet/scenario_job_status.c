@@ -81,6 +81,24 @@ static void every_node_reports_last_status(void **state)
     scenario_end(sim);
 }
 
+static void failure_is_reported_only_after_the_last_retry(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 4, "2026-09-22 10:00:20");
+    const struct sim_job job = {.name = "backup",
+                                .at_ms = scenario_time("2026-09-22 10:01:00"),
+                                .retry_times = 1,
+                                .retry_delay_ms = MINUTES(1),
+                                .work = {"for=300", "exit=1"}};
+    scenario_define(sim->nodes[0], &job);
+    for (size_t failed = 0; failed < 2; failed++) {
+        scenario_until(sim, failed ? "2026-09-22 10:02:30" : "2026-09-22 10:01:30");
+        for (size_t i = 0; i < sim->node_count; i++)
+            assert_int_equal(status(sim->nodes[i]).count, failed);
+    }
+    scenario_end(sim);
+}
+
 static void status_names_a_machine_that_died_and_not_one_that_left(void **state)
 {
     (void)state;
@@ -142,8 +160,8 @@ static void status_names_a_machine_that_holds_up_jobs(void **state)
         mute->core->self.is_ready = false;
         sim_run(sim, 10);
     }
-    char wanted[80];
-    snprintf(wanted, sizeof wanted, "`katydid expel %s`", mute->identity->name);
+    char wanted[128];
+    snprintf(wanted, sizeof wanted, "node %s does not answer takeover requests", mute->identity->name);
     assert_non_null(strstr(status(mute == others[0] ? others[1] : others[0]).text, wanted));
     scenario_end(sim);
 }
@@ -248,6 +266,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_node_reports_last_status),
+        cmocka_unit_test(failure_is_reported_only_after_the_last_retry),
         cmocka_unit_test(status_names_a_machine_that_died_and_not_one_that_left),
         cmocka_unit_test(status_names_node_with_broken_disk),
         cmocka_unit_test(status_names_a_machine_that_holds_up_jobs),

@@ -56,14 +56,16 @@ static void healthy_fleet_has_no_problems(void **state)
     assert_no_problem();
 }
 
-static void dead_node_is_reported_with_expel_hint(void **state)
+static void dead_node_gets_expel_hint_only_after_an_hour(void **state)
 {
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     (void)support_core_add_peer(core, OTHER + 1, NULL);
     support_core_wait(core, &other);
     (void)support_core_alive(core, OTHER + 1, healthy);
-    assert_one_problem("node-101 has been offline for", "`katydid expel node-101`");
+    assert_one_problem("node-101 has been offline for", "`katydid doctor`");
+    core->self.now_ms += 3600 * 1000;
+    assert_one_problem("node-101 has been offline for 1h", "`katydid expel node-101`");
     assert_int_equal(find().findings[0].topic, CONTROL_OF_NODE);
     assert_string_equal(find().findings[0].subject, "node-101");
 }
@@ -201,7 +203,7 @@ static void node_ignoring_takeover_requests_is_reported(void **state)
     job->ownership.role = OWNER_STATE_TAKING;
     assert_no_problem();
     job->takeover.peers[0].is_overdue = true;
-    assert_one_problem("node-101 does not answer takeover requests", "`katydid expel node-101`");
+    assert_one_problem("node-101 does not answer takeover requests", "`katydid doctor` there");
     job->takeover.peers[0].answered = true;
     assert_no_problem();
 }
@@ -240,7 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(healthy_fleet_has_no_problems),
-        SUPPORT_CORE_TEST(dead_node_is_reported_with_expel_hint),
+        SUPPORT_CORE_TEST(dead_node_gets_expel_hint_only_after_an_hour),
         SUPPORT_CORE_TEST(failed_job_is_reported_until_it_succeeds),
         SUPPORT_CORE_TEST(longest_job_name_is_not_truncated_in_the_hint),
         SUPPORT_CORE_TEST(jobs_that_share_a_problem_share_a_line),
