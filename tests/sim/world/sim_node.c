@@ -427,6 +427,10 @@ void sim_node_shut_down(struct sim_node *node)
     sim_node_continue(node);
     sim_node_wake(node);
     sim_log(node->sim, "%s: shuts down", node->identity->name);
+    if (node->core) {
+        sim_runner_stop(&node->runner);
+        sim_run(node->sim, 1000);
+    }
     if (node->core)
         sim_node_step(node, &stopping);
     sim_disk_flush(&node->disk);

@@ -76,7 +76,7 @@ void sim_node_free(struct sim_node *node);
 
 void sim_node_switch_on(struct sim_node *node); // also starts the agent
 void sim_node_power_cut(struct sim_node *node);
-void sim_node_shut_down(struct sim_node *node);    // stops the agent and its jobs in order, then powers off
+void sim_node_shut_down(struct sim_node *node);    // stops the agent and its jobs within 1 s, then powers off
 void sim_node_kill(struct sim_node *node);         // kills both processes, without a restart
 void sim_node_start(struct sim_node *node);        // starts both processes if the machine is on
 void sim_node_kill_network(struct sim_node *node); // the runner restarts the process

@@ -34,13 +34,6 @@ static void run_with_reboots(struct sim *sim, uint64_t for_ms)
     }
 }
 
-static void shut_down(struct sim_node *node)
-{
-    sim_runner_stop(&node->runner);
-    sim_run(node->sim, 1000);
-    sim_node_power_cut(node);
-}
-
 // Returns the number of rows of `runs --duplicates`.
 static size_t listed(struct sim_node *node, const char *job)
 {
@@ -185,7 +178,7 @@ static void orderly_shutdowns_do_not_trip_the_guard(void **state)
         for (int i = 0; i < 2; i++) {
             struct sim_node *node = await_start(sim);
             sim_run(sim, SECONDS(1));
-            shut_down(node);
+            sim_node_shut_down(node);
         }
         if (seed % 2)
             switch_all_on(sim);
