@@ -135,6 +135,47 @@ static void fleet_that_steps_back_keeps_intervals_through_pause_and_failover(voi
     scenario_end(sim);
 }
 
+static void fill_in_runs_fan_out_retry_and_start_downstream_jobs(void **state)
+{
+    (void)state;
+    static const char *const upstream[] = {"main/plain"};
+    static const struct definition_trigger after = {
+        .kind = DEFINITION_AFTER, .jobs = upstream, .job_count = 1};
+    static const struct {
+        struct sim_job job;
+        size_t starts; // per period
+    } CASES[] = {
+        {{.name = "plain", .every_ms = MINUTES(2)}, 1},
+        {{.name = "upload", .waits = &after}, 1},
+        {{.name = "each", .every_ms = MINUTES(2), .spread = DEFINITION_SPREAD_ALL}, 3},
+        {{.name = "shards", .every_ms = MINUTES(2), .parts = {.kind = SPREAD_SHARDS, .count = 4}}, 4},
+        {{.name = "rollout", .every_ms = MINUTES(2), .parts = {.kind = SPREAD_ROLLING, .batch_count = 1}}, 3},
+        {{.name = "retried",
+          .every_ms = MINUTES(2),
+          .work = {"exit=1"},
+          .retry_times = 1,
+          .retry_delay_ms = 5000},
+         2},
+    };
+    size_t before[COUNT_OF(CASES)];
+    struct sim *sim = scenario_begin(313, 3, NOON);
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_set_time_source(sim->nodes[i], false);
+    for (size_t i = 0; i < COUNT_OF(CASES); i++)
+        scenario_define(sim->nodes[0], &CASES[i].job);
+    scenario_until(sim, "2026-09-22 12:40:33");
+    sim->check->lag_ms = MINUTES(2);
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_step_clock(sim->nodes[i], -(int64_t)MINUTES(20));
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < COUNT_OF(CASES); i++)
+        before[i] = scenario_starts(sim, CASES[i].job.name);
+    sim_run(sim, MINUTES(10));
+    for (size_t i = 0; i < COUNT_OF(CASES); i++)
+        assert_int_equal(scenario_starts(sim, CASES[i].job.name) - before[i], 5 * CASES[i].starts);
+    scenario_end(sim);
+}
+
 static void ordinary_restart_causes_no_fill_in_run(void **state)
 {
     (void)state;
@@ -155,6 +196,7 @@ int main(void)
         cmocka_unit_test(intervals_continue_after_any_step_at_boot),
         cmocka_unit_test(status_says_what_waits_until_clock_has_caught_up),
         cmocka_unit_test(fleet_that_steps_back_keeps_intervals_through_pause_and_failover),
+        cmocka_unit_test(fill_in_runs_fan_out_retry_and_start_downstream_jobs),
         cmocka_unit_test(ordinary_restart_causes_no_fill_in_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -388,6 +388,65 @@ static void due_time_is_caught_up_when_all_are_back(void **state)
     }
 }
 
+enum change { CHANGE_NONE, CHANGE_PAUSE, CHANGE_COMMAND, CHANGE_SCHEDULE, CHANGE_RECREATE, CHANGE_COUNT };
+
+static void apply_change(struct sim_node *node, struct sim_job job, enum change change)
+{
+    if (change == CHANGE_PAUSE) {
+        (void)scenario_pause(node, job.name);
+        sim_run(node->sim, SECONDS(5));
+        scenario_resume(node, job.name);
+    }
+    if (change == CHANGE_RECREATE)
+        scenario_delete(node, job.name);
+    job.work[0] = "for=400";
+    job.anchor_ms += change >= CHANGE_SCHEDULE ? (int64_t)HOURS(12) : 0;
+    if (change >= CHANGE_COMMAND)
+        scenario_define(node, &job);
+}
+
+// A node that was off over a due time boots without network, and the jobs are changed there.
+static void change_while_open(enum change change, bool has_run)
+{
+    struct sim *sim = scenario_begin(20 + change, 4, START);
+    struct sim_job jobs[] = {daily_in(sim, "daily", MINUTES(2)), daily_in(sim, "shards", MINUTES(2)),
+                             daily_in(sim, "rollout", MINUTES(2))};
+    jobs[1].parts = (struct spread){.kind = SPREAD_SHARDS, .count = 3};
+    jobs[2].parts = (struct spread){.kind = SPREAD_ROLLING, .batch_count = 2};
+    for (size_t i = 0; i < COUNT_OF(jobs); i++)
+        scenario_define(sim->nodes[0], &jobs[i]);
+    sim_run(sim, MINUTES(1));
+    for_each(sim, has_run ? 1 : 15, sim_node_power_cut);
+    sim_run(sim, MINUTES(3));
+    const size_t start_count = sim->check->start_count;
+    sim_net_isolate(sim, 0);
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < COUNT_OF(jobs); i++)
+        apply_change(sim->nodes[0], jobs[i], change);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(sim->check->start_count, start_count);
+    sim_net_heal_all(sim);
+    for_each(sim, has_run ? 0 : 14, sim_node_switch_on);
+    sim_run(sim, MINUTES(10));
+    const bool is_missed = !has_run && change >= CHANGE_SCHEDULE;
+    assert_int_equal(sim->check->start_count, has_run ? start_count : is_missed ? 0 : 1 + 3 + 4);
+    const struct rows rows = rows_of(sim->nodes[1], "");
+    assert_int_equal(rows.by_status[LEDGER_OPEN] + rows.by_status[LEDGER_LOST], 0);
+    // The rollout could not reach the node that was off, so its task and the run count as missed
+    assert_int_equal(rows.by_status[LEDGER_MISSED], has_run ? 2 : is_missed ? COUNT_OF(jobs) : 0);
+    scenario_end(sim);
+}
+
+static void changing_a_job_with_open_due_times_loses_none(void **state)
+{
+    (void)state;
+    for (enum change change = 0; change < CHANGE_COUNT; change++) {
+        change_while_open(change, true);
+        change_while_open(change, false);
+    }
+}
+
 static void expelling_the_last_witness_closes_it_as_unknown(void **state)
 {
     (void)state;
@@ -562,6 +621,7 @@ int main(void)
         cmocka_unit_test(alert_is_not_sent_again),
         cmocka_unit_test(new_work_runs_without_the_replicas),
         cmocka_unit_test(due_time_is_caught_up_when_all_are_back),
+        cmocka_unit_test(changing_a_job_with_open_due_times_loses_none),
         cmocka_unit_test(expelling_the_last_witness_closes_it_as_unknown),
         cmocka_unit_test(it_is_closed_as_unknown_after_a_day),
         cmocka_unit_test(node_that_is_long_offline_does_not_prevent_catch_up),
