@@ -95,13 +95,14 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
 }
 
 // Returns true if the request may have been executed by a node whose records we lack (job/evidence.h). The
-// runs that are known to be claimed are left to scheduler/failover_recovery.h.
+// runs that are known to be claimed are left to scheduler/failover_recovery.h. The record of one task does
+// not make a run known, because an executor stores only its own tasks.
 static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash};
     const int64_t at_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-    if (FIND_BY(job->attempts.items, job->attempts.count, key.cause, &key.cause))
-        return row->body.from_ms && at_ms < evidence_horizon_ms(schedule->jobs, job);
+    if (row->body.from_ms && FIND_BY(job->attempts.items, job->attempts.count, key.cause, &key.cause))
+        return at_ms < evidence_horizon_ms(schedule->jobs, job);
     return open_hold_cause(schedule->jobs, job, &key, at_ms, row->body.not_after_ms);
 }
 

@@ -603,9 +603,43 @@ static void status_says_when_not_all_open_events_are_listed(void **state)
     expect_settled(sim, OPEN_CAUSE_MAX + 1);
 }
 
+// A node that ran one task has a record with the run's cause, but knows nothing about the other tasks.
+static void task_executor_that_boots_alone_repeats_no_other_task(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(31, 6, START);
+    struct sim_job jobs[] = {daily_in(sim, "manual", HOURS(12)),
+                             {.name = "deploy", .waits = &ON_DEPLOY},
+                             {.name = "upload", .waits = &AFTER},
+                             daily_in(sim, "rollout", SECONDS(20))};
+    define_daily(sim, SECONDS(20));
+    for (size_t i = 0; i < COUNT_OF(jobs); i++) {
+        jobs[i].parts = (struct spread){.kind = SPREAD_ROLLING, .batch_count = 1};
+        scenario_define(sim->nodes[0], &jobs[i]);
+    }
+    sim_run(sim, SECONDS(10));
+    emit(sim->nodes[0]);
+    scenario_run_now(sim->nodes[0], "manual");
+    sim_run(sim, SECONDS(40));
+    const size_t start_count = sim->check->start_count;
+    assert_int_equal(start_count, 1 + 6 * COUNT_OF(jobs));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        sim_node_power_cut(sim->nodes[i]);
+        sim_net_isolate(sim, i);
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(sim->check->start_count, start_count);
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_int_equal(rows_of(sim->nodes[i], "").by_status[LEDGER_MISSED], 0);
+    sim_net_heal_all(sim);
+    expect_settled(sim, start_count);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(task_executor_that_boots_alone_repeats_no_other_task),
         cmocka_unit_test(switch_outage_repeats_nothing),
         cmocka_unit_test(ignorant_nodes_do_not_vouch_for_each_other),
         cmocka_unit_test(flapping_link_repeats_nothing),
