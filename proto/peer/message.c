@@ -292,6 +292,7 @@ static void compared(struct wire *wire, struct message_compared *compared)
 int message_compared_decode(struct bytes body, struct message_compared *ret)
 {
     struct wire wire = wire_reading(body);
+    *ret = (struct message_compared){0};
     compared(&wire, ret);
     return wire_is_valid(&wire) ? 0 : MESSAGE_MALFORMED;
 }

@@ -278,6 +278,7 @@ void api_reply_tasks(struct api *api, const struct answer *answer, const struct 
 static void reply_duplicates(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     const struct history_run *first = NULL;
+    assert(due->runs || !due->run_count);
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         if (!history_may_have_executed(due, run))

@@ -33,7 +33,7 @@ static bool expects_reply(enum message_type type)
 {
     return type == MESSAGE_TAKEOVER || type == MESSAGE_STORE || type == MESSAGE_WANT ||
            type == MESSAGE_RECONCILE || type == MESSAGE_COMPARE || type == MESSAGE_PERMITS ||
-           message_is_query(type);
+           message_is_query((uint8_t)type);
 }
 
 void stall_expect_message(struct fleet *fleet)

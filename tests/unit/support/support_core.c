@@ -160,6 +160,7 @@ void support_core_deinit(struct support_core *core)
     retired_deinit(&core->ingest.retired);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
+    catch_up_deinit(&core->ledger.catch_up);
     provisional_deinit(&core->ledger.provisional);
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);

@@ -245,7 +245,10 @@ static void pruning_does_not_change_digests(void **state)
     for (int64_t minute = 50; minute < 60; minute++)
         put_result("a", minute * MINUTE_MS);
     const struct message_windows trimmed = windows_of(query);
-    assert_memory_equal(&trimmed, &unpruned, sizeof unpruned);
+    assert_int_equal(trimmed.from_ms, unpruned.from_ms);
+    assert_memory_equal(trimmed.digests, unpruned.digests, sizeof unpruned.digests);
+    assert_int_equal(unpruned.omitted_ms, 49 * MINUTE_MS);
+    assert_int_equal(trimmed.omitted_ms, 0);
 }
 
 static void records_are_found_by_their_ids_in_the_order_asked_for(void **state)
