@@ -2,9 +2,9 @@
 import shutil
 import unittest
 
+import chaos_network
 import fleet
 import fleet_case
-import network
 
 
 def paths(node):
@@ -13,7 +13,7 @@ def paths(node):
 
 @unittest.skipUnless(shutil.which("nft"), "no nft command")
 class OutboundOnly(fleet_case.FleetCase):
-    network_kind = network.Namespaces
+    network_kind = chaos_network.FilteredNetwork
 
     def wait_for_paths(self, node, **wanted):
         fleet.wait_until(lambda: wanted.items() <= paths(node).items(), 90, f"{node.name} shows {wanted}")
@@ -26,11 +26,9 @@ class OutboundOnly(fleet_case.FleetCase):
 
     def test_two_nodes_behind_nat_with_the_same_private_address(self):
         hub = self.fleet.first_node("hub")
-        for name in ("left", "right"):
-            node = self.fleet.node(name)
-            node.address = node.listen = self.fleet.network.hide_behind_nat(node.index)
-            self.fleet.join(name, hub)
-        left, right = self.fleet.node("left"), self.fleet.node("right")
+        self.fleet.network.behind_nat = {hub.index + 1, hub.index + 2}
+        left, right = self.fleet.join("left", hub), self.fleet.join("right", hub)
+        self.assertEqual(left.address, right.address)
         self.wait_for_paths(hub, hub=("direct", None), left=("outbound_only", None), right=("outbound_only", None))
         hub.add("dump", "--every", "1000h", "--node", "left", "--", "true")
         hub.add("upload", "--after", "dump", "--node", "right", "--shell", "seq 100000")
@@ -45,7 +43,7 @@ class OutboundOnly(fleet_case.FleetCase):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         self.wait_for_paths(one, two=("direct", None))
-        self.fleet.network.firewall(two.index)
+        remove_firewall = self.fleet.network.firewall(two.index)
         one.stop()
         one.start()
         one.add("pump", "--every", "1s", "--node", "one", "--", "true")
@@ -55,7 +53,7 @@ class OutboundOnly(fleet_case.FleetCase):
         self.assert_healthy(one, "two outbound only")
         self.assertIn("a firewall or NAT", two.run("invite").stderr)
         self.assertNotIn("a firewall or NAT", one.run("invite").stderr)
-        self.fleet.network.firewall(two.index, "accept")
+        remove_firewall()
         self.wait_for_paths(two, two=("direct", None))
 
 

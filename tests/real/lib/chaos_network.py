@@ -31,7 +31,7 @@ def of_host(index, match):
 
 
 class FilteredNetwork(network.Namespaces):
-    """Hosts on one switch. Each host whose index is in `behind_nat` has a private address and a router of its own."""
+    """Hosts on one switch. Those whose index is in `behind_nat` have a router each, and all the same private address."""
 
     def __init__(self, behind_nat=()):
         super().__init__()
@@ -50,14 +50,14 @@ class FilteredNetwork(network.Namespaces):
         router, host = self.name_of(index), f"{self.name_of(index)}-lan"
         self._make(host)
         network.ip("-n", router, "link", "add", "lan", "up", "type", "veth", "peer", "name", "eth0", "netns", host)
-        network.ip("-n", router, "address", "add", f"10.0.{index}.1/24", "dev", "lan")
-        network.ip("-n", host, "address", "add", f"10.0.{index}.2/24", "dev", "eth0")
+        network.ip("-n", router, "address", "add", "10.0.0.1/24", "dev", "lan")
+        network.ip("-n", host, "address", "add", "10.0.0.2/24", "dev", "eth0")
         network.ip("-n", host, "link", "set", "eth0", "up")
-        network.ip("-n", host, "route", "add", "default", "via", f"10.0.{index}.1")
+        network.ip("-n", host, "route", "add", "default", "via", "10.0.0.1")
         self._load(router, ROUTER)
         self._track_briefly(router)
         self._set(router, "ipv4/ip_forward", 1)
-        return f"10.0.{index}.2", ["ip", "netns", "exec", host]
+        return "10.0.0.2", ["ip", "netns", "exec", host]
 
     def _load(self, namespace, ruleset):
         subprocess.run(["ip", "netns", "exec", namespace, "nft", "-f", "-"], input=f"flush ruleset\n{ruleset}\n",

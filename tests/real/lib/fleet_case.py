@@ -16,7 +16,7 @@ class FleetCase(unittest.TestCase):
     network_kind = network.Loopback
 
     def run(self, result=None):
-        if self.network_kind is network.Namespaces and network.namespaces_missing():
+        if issubclass(self.network_kind, network.Namespaces) and network.namespaces_missing():
             return self._skip(result, f"network namespaces cannot be made here: {network.namespaces_missing()}")
         before = len(result.failures) + len(result.errors)
         self.fleet = fleet.Fleet(self.id(), self.network_kind)

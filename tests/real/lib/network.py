@@ -137,30 +137,6 @@ class Namespaces:
         ip("-n", name, "route", "replace", "default", "via", "192.0.2.254", "dev", "eth0", "table", "100")
         ip("-n", name, "rule", "add", "to", self.address_of(receiver), "ipproto", protocol, "lookup", "100")
 
-    def _load_rules(self, index, rules):
-        subprocess.run(["ip", "netns", "exec", self.name_of(index), "nft", "-f", "-"], input=f"flush ruleset\n{rules}",
-                       check=True, capture_output=True, text=True)
-
-    def firewall(self, index, verdict="drop"):
-        """Lets the host receive only replies. `verdict` is "drop" or "reject", or "accept" to open the firewall."""
-        self._load_rules(index, "table ip host {\n chain input {\n type filter hook input priority 0\n"
-                                f"iifname eth0 ct state new {verdict}\n }}\n}}\n")
-
-    def hide_behind_nat(self, index):
-        """Moves the host behind a NAT router of its own. Returns its private address, which all such hosts share."""
-        name, router = self.name_of(index), 100 + index
-        self.add(router)
-        ip("-n", name, "link", "del", "eth0")
-        ip("-n", self.name_of(router), "link", "add", "lan", "up", "type", "veth", "peer", "name", "eth0", "netns", name)
-        ip("-n", self.name_of(router), "address", "add", "10.0.0.1/24", "dev", "lan")
-        ip("netns", "exec", self.name_of(router), "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
-        self._load_rules(router, "table ip router {\n chain out {\n type nat hook postrouting priority 100\n"
-                                 "oifname eth0 masquerade\n }\n}\n")
-        ip("-n", name, "address", "add", "10.0.0.2/24", "dev", "eth0")
-        ip("-n", name, "link", "set", "eth0", "up")
-        ip("-n", name, "route", "add", "default", "via", "10.0.0.1")
-        return "10.0.0.2"
-
     def readdress(self, index, *addresses):
         """Replaces the host's addresses with the given ones, such as "198.51.100.7/24"."""
         name = self.name_of(index)

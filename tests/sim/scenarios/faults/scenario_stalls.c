@@ -117,8 +117,15 @@ static void node_without_tcp_stops_no_job(void **state)
         {.name = "pinned", .every_ms = SECONDS(5), .node = "n1", .work = {"for=100"}},
         {.name = "there", .every_ms = SECONDS(5), .node = "n3", .work = {"for=100"}},
         {.name = "preferred", .every_ms = SECONDS(5), .prefer = "n3", .work = {"for=100"}},
-        {.name = "grouped", .every_ms = SECONDS(5), .node = "n2", .group = {.name = "one", .limit = 1}, .work = {"for=100"}},
-        {.name = "shards", .every_ms = SECONDS(5), .parts = {.kind = SPREAD_SHARDS, .count = 3}, .work = {"for=100"}}};
+        {.name = "grouped",
+         .every_ms = SECONDS(5),
+         .node = "n2",
+         .group = {.name = "one", .limit = 1},
+         .work = {"for=100"}},
+        {.name = "shards",
+         .every_ms = SECONDS(5),
+         .parts = {.kind = SPREAD_SHARDS, .count = 3},
+         .work = {"for=100"}}};
     for (size_t i = 0; i < 2 * COUNT_OF(jobs); i++) {
         const struct sim_job *job = &jobs[i / 2];
         const size_t tasks = job->parts.count ? job->parts.count : 1;
