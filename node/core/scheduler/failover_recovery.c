@@ -124,8 +124,14 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
         return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (attempts_is_backfill(key))
         return LIMIT_RUN_REQUEST_MS_MAX;
-    return misfire_late_ms(jobs_definition(schedule->jobs, job),
-                           may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
+    const int64_t late_ms = misfire_late_ms(jobs_definition(schedule->jobs, job),
+                                            may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
+    // A manual run may start for as long as its request is valid (`katydid run --within`).
+    const struct table_run_request *row =
+        key->trigger == OCCURRENCE_RUN_REQUEST
+            ? table_find_run_request(&schedule->self->table, &(struct record_id){key->cause})
+            : NULL;
+    return row ? MAX_OF(late_ms, row->body.not_after_ms - plan->first_ms) : late_ms;
 }
 
 // Returns true if the trigger's next due time has also passed and is not in a blackout, whether or not it has

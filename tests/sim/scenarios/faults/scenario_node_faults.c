@@ -289,6 +289,41 @@ static void a_disk_that_fails_starts_nothing_more(void **state)
     scenario_end(sim);
 }
 
+// Cuts the power of the executor or of all nodes `after_ms` into a manual run. Returns the number of starts.
+static size_t lose_manual_run(uint64_t seed, uint64_t after_ms, bool is_fleet_wide)
+{
+    struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "report", .every_ms = HOURS(24), .work = {"for=1200000"}});
+    sim_run(sim, SECONDS(30));
+    scenario_run_now(sim->nodes[0], "report");
+    sim_run(sim, after_ms);
+    const struct sim_node *owner = scenario_owner(sim, "report");
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (is_fleet_wide || sim->nodes[i] == owner)
+            sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, SECONDS(70));
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (!sim->nodes[i]->is_on)
+            sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, MINUTES(2));
+    const size_t starts = scenario_starts(sim, "report");
+    scenario_end(sim);
+    return starts;
+}
+
+// The simulator's run requests are valid for 10 minutes.
+static void lost_manual_run_starts_again_while_its_request_is_valid(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        assert_int_equal(lose_manual_run(seed, SECONDS(10), true), 2);
+        assert_int_equal(lose_manual_run(seed, MINUTES(5), true), 2);
+        assert_int_equal(lose_manual_run(seed, MINUTES(5), false), 2);
+        assert_int_equal(lose_manual_run(seed, MINUTES(11), false), 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +341,7 @@ int main(void)
         cmocka_unit_test(full_disk_accepts_pauses_but_not_definitions),
         cmocka_unit_test(change_on_full_disk_is_applied_or_rejected),
         cmocka_unit_test(a_disk_that_fails_starts_nothing_more),
+        cmocka_unit_test(lost_manual_run_starts_again_while_its_request_is_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
