@@ -93,6 +93,16 @@ static void mark_out(struct trigger_sources *sources, struct member_events_node 
                   node);
 }
 
+// Returns true if the node was admitted after this one, and recently enough for its join to fire a trigger.
+static bool is_newcomer(const struct self *self, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&self->directory, id);
+    const struct directory_node *own = directory_find(&self->directory, &self->id);
+    const int64_t joined_ms = node ? directory_node_joined_ms(node) : 0;
+    return own && joined_ms >= directory_node_joined_ms(own) &&
+           self->wall_ms - joined_ms <= MEMBER_EVENTS_NEW_MS;
+}
+
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(sources->fleet->gossip, id);
@@ -100,8 +110,9 @@ void member_events_on_change(struct trigger_sources *sources, const struct node_
         return;
     bool is_starting = sources->self->now_ms - sources->self->booted_ms < MEMBER_EVENTS_START_MS ||
                        !fleet_is_settled(sources->fleet);
+    bool may_be_old = is_starting && !is_newcomer(sources->self, id);
     struct member_events_node *node =
-        get_node(&sources->member_events, id, is_starting ? MEMBER_EVENTS_UNKNOWN : MEMBER_EVENTS_OUT);
+        get_node(&sources->member_events, id, may_be_old ? MEMBER_EVENTS_UNKNOWN : MEMBER_EVENTS_OUT);
     if (members_is_counted(member) && node->state != MEMBER_EVENTS_IN)
         mark_in(sources, node, member);
     else if (!members_is_live(member) && node->state != MEMBER_EVENTS_OUT)

@@ -1,13 +1,16 @@
 // member_events.h - membership events (join, leave, dead) recently seen by this node, for jobs with a member
 // trigger.
 //
-//               known when this process started          new node in a settled fleet
+//               known when this process started          new node (see below)
 //                        |                                        |
 //   UNKNOWN <------------'                                        v
 //      |  '------ dead or left, no event ----------------------> OUT
 //      | alive, no event                                         ^   | alive: `join`
 //      '-----------------> IN ------- `dead`, `leave` ----------'   |
 //                          ^----------------------------------------'
+//
+// A starting node first learns of the nodes that it has missed, and those cause no event. A node is new if it
+// appears after that period, or if it was admitted after this node and within MEMBER_EVENTS_NEW_MS.
 //
 // An event is kept for an hour. A node that becomes the owner of a job within MEMBER_EVENTS_NEW_MS of the
 // event fires the trigger, unless the ledger shows that it has fired. During a partition each side sees the
@@ -26,7 +29,7 @@ enum {
     MEMBER_EVENTS_NEW_MS = 600 * 1000,
     MEMBER_EVENTS_KEEP_MS = 3600 * 1000,
     MEMBER_EVENTS_COUNT_MAX = 1024, // maximum number of events kept
-    MEMBER_EVENTS_START_MS = 60000, // startup period in which newly seen nodes cause no join event
+    MEMBER_EVENTS_START_MS = 60000, // startup period in which only a recent admission is a join
 };
 
 enum member_events_state { MEMBER_EVENTS_UNKNOWN, MEMBER_EVENTS_IN, MEMBER_EVENTS_OUT };

@@ -370,6 +370,34 @@ static void node_death_triggers_job_once_across_takeover(void **state)
     }
 }
 
+// The nodes that were there before a node started are no news to it, whichever node owns the job.
+static void join_soon_after_the_owner_started_triggers_job_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 70; seed < 76; seed++) {
+        struct sim *sim = sim_new(seed, 4, scenario_time("2026-09-22 10:00:00"));
+        struct sim_node *first = sim->nodes[0];
+        char name[NAME_SIZE];
+        snprintf(name, sizeof name, "watch-%d", (int)seed);
+        sim_fleet_make_late(sim->fleet, 1);
+        sim_node_switch_on(first);
+        sim_run(sim, SECONDS(3));
+        scenario_define(first, &(struct sim_job){.name = name, .waits = &ON_DEATH, .work = {"for=1000"}});
+        for (size_t i = 1; i < sim->node_count; i++) {
+            struct sim_record joining[2];
+            sim_run(sim, SECONDS(10));
+            sim_fleet_sign_joining(sim->fleet, i, sim_wall_ms(sim), joining);
+            for (size_t k = 0; k < COUNT_OF(joining); k++)
+                assert_int_equal(sim_client_put(sim, first, joining[k]), SIM_PUT_ADDED);
+            scenario_admit(first, i);
+            sim_node_switch_on(sim->nodes[i]);
+        }
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, name), 3);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,6 +414,7 @@ int main(void)
         cmocka_unit_test(events_queue_while_busy_unless_policy_is_skip),
         cmocka_unit_test(a_storm_of_events_is_refused_at_little_cost),
         cmocka_unit_test(node_death_triggers_job_once_across_takeover),
+        cmocka_unit_test(join_soon_after_the_owner_started_triggers_job_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
