@@ -169,7 +169,7 @@ struct control_status {
 enum control_path {       // how this node reaches another; for this node itself, how others reach it
     CONTROL_PATH_UNKNOWN, // the node is not online
     CONTROL_PATH_DIRECT,
-    CONTROL_PATH_OUTBOUND_ONLY,
+    CONTROL_PATH_OUTBOUND_ONLY, // also for a dead node that last announced this
     CONTROL_PATH_RELAYED,
     CONTROL_PATH_UNREACHABLE, // the node answers probes, but no link to it can be opened
 };

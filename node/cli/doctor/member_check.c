@@ -39,7 +39,12 @@ static void add_dead(struct doctor_context *doctor, const struct probe *probe)
     struct report_finding finding = {.kind = "node", .needs_action = true, .on = member->name};
     struct report *report = &doctor->report;
     char ip[ADDRESS_TEXT_SIZE];
-    if (!probe->tcp.to.ip_size) {
+    if (member->path == CONTROL_PATH_OUTBOUND_ONLY) {
+        report_add(report, &finding,
+                   "%s has been offline for %s; it is outbound only (behind NAT or a firewall), so it cannot "
+                   "be tested from here",
+                   member->name, span.text);
+    } else if (!probe->tcp.to.ip_size) {
         report_add(report, &finding, "%s has been offline for %s, and its address is unknown", member->name,
                    span.text);
     } else if (probe->tcp.outcome == -ECONNREFUSED) {
@@ -70,7 +75,8 @@ static const struct report_finding PORT = {.kind = "port", .needs_action = true}
 // Returns true if the agent reaches a live node without dialling it, so that its closed port is no problem.
 static bool is_indirect(const struct control_member *member)
 {
-    return member->path == CONTROL_PATH_OUTBOUND_ONLY || member->path == CONTROL_PATH_RELAYED;
+    return is_online(member) &&
+           (member->path == CONTROL_PATH_OUTBOUND_ONLY || member->path == CONTROL_PATH_RELAYED);
 }
 
 static void add_paths(struct doctor_context *doctor)
@@ -147,7 +153,8 @@ static size_t add_probes(const struct doctor_context *doctor, enum control_state
         if (member->self || member->state != state || is_indirect(member))
             continue;
         probes[count] = (struct probe){.member = member};
-        if (!address_parse(member->address, 0, &probes[count].tcp.to))
+        if (member->path == CONTROL_PATH_OUTBOUND_ONLY ||
+            !address_parse(member->address, 0, &probes[count].tcp.to))
             probes[count].tcp.to = (struct address){0};
         count++;
     }

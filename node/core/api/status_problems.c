@@ -226,7 +226,7 @@ static void find_dead(const struct api *api, struct found *found)
         if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
-        const uint64_t silent_ms = api->self->now_ms - MAX_OF(node->contact_ms, api->self->booted_ms);
+        const uint64_t silent_ms = fleet_silent_ms(api->fleet, &node->id);
         const enum reason_code code =
             silent_ms < EXPEL_ADVICE_MS ? REASON_FINDING_NODE_OFFLINE : REASON_FINDING_NODE_LONG_OFFLINE;
         add_problem(found, about(CONTROL_OF_NODE, name), reason_make(code, name, silent_ms / 1000 * 1000));
@@ -343,13 +343,16 @@ static void find_failures(const struct api *api, uint64_t since_ms, struct found
     }
 }
 
-// Returns true if the text of `problem` already tells the user what to do. For any other problem, the fix is
-// to edit the job.
+// Returns true if the text of `problem` already tells the user what to do, or names a node that only has to
+// recover. For any other problem, the fix is to edit the job.
 static bool has_next_step(const char *problem)
 {
     static const enum reason_code CODES[] = {
-        REASON_SELF_PAUSED,   REASON_SIGNER_REVOKED, REASON_SIGNER_EXPIRED,      REASON_SIGNER_POSTDATED,
-        REASON_OWNER_TOO_OLD, REASON_SEE_RUNS,       REASON_EARLIER_RUNS_UNKNOWN};
+        REASON_SELF_PAUSED,          REASON_SIGNER_REVOKED, REASON_SIGNER_EXPIRED,
+        REASON_SIGNER_POSTDATED,     REASON_OWNER_TOO_OLD,  REASON_SEE_RUNS,
+        REASON_EARLIER_RUNS_UNKNOWN, REASON_NODE_OFFLINE,   REASON_NODE_NOT_SEEN,
+        REASON_NODE_DRAINED,         REASON_NODE_DISK_FULL, REASON_NODE_UNAVAILABLE,
+        REASON_NODE_CLOCK_UNTRUSTED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;

@@ -280,6 +280,16 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
     member->lacks_zones = lacks_zones(&fleet->self->zones.announced);
 }
 
+uint64_t fleet_silent_ms(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct members_node *node = gossip_find(fleet->gossip, id);
+    // In a large fleet the last reply can be much older than the failure, which the contact history
+    // estimates.
+    const struct contact_span span = contact_history_get(fleet, id);
+    const uint64_t lost_ms = !span.is_alive && span.since_ms ? (uint64_t)MAX_OF(span.until_ms, 0) : 0;
+    return fleet->self->now_ms - MAX_OF(MAX_OF(node ? node->contact_ms : 0, lost_ms), fleet->self->booted_ms);
+}
+
 static void show_other(const struct fleet *fleet, const struct members_node *node,
                        struct control_member *member, char address[ADDRESS_TEXT_SIZE])
 {
@@ -292,7 +302,7 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
     member->confined = node->confined;
     member->version = node->version;
     member->generation = node->generation;
-    member->silent_ms = fleet->self->now_ms - MAX_OF(node->contact_ms, fleet->self->booted_ms);
+    member->silent_ms = fleet_silent_ms(fleet, &node->id);
     member->is_tcp_only = node->stream_acks > loss_max;
     member->lacks_zones = lacks_zones(&node->zones);
     member->clock_known = node->clock.known;

@@ -388,7 +388,9 @@ void paths_show(const struct net *net, struct control_member *member)
     const struct node_id relay = expected_relay(net, &member->node);
     member->via = "";
     if (member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT) {
-        member->path = CONTROL_PATH_UNKNOWN;
+        const bool is_hidden =
+            member->state == CONTROL_DEAD && fleet_is_outbound_only(net->fleet, &member->node);
+        member->path = is_hidden ? CONTROL_PATH_OUTBOUND_ONLY : CONTROL_PATH_UNKNOWN;
     } else if (!member->self && paths_unreachable_ms(net, &member->node) >= PATHS_QUEUE_MS) {
         member->path = CONTROL_PATH_UNREACHABLE;
     } else if (!node_id_is_zero(&relay)) {

@@ -324,6 +324,28 @@ static void lost_manual_run_starts_again_while_its_request_is_valid(void **state
     }
 }
 
+static void note_longest_silence(const struct control_reply *reply, void *context)
+{
+    uint64_t *longest_ms = context;
+    if (reply->kind == CONTROL_REPLY_MEMBER && reply->is.member.state == CONTROL_DEAD)
+        *longest_ms = MAX_OF(*longest_ms, reply->is.member.silent_ms);
+}
+
+static void time_offline_is_not_overstated_in_a_large_fleet(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 40, "2026-09-22 10:00:00");
+    uint64_t longest_ms = 0;
+    sim_run(sim, MINUTES(2));
+    sim_node_power_cut(sim->nodes[39]);
+    sim_run(sim, SECONDS(30));
+    for (size_t i = 0; i < 39; i++)
+        scenario_request(sim->nodes[i], &(struct control_request){.kind = CONTROL_MEMBERS},
+                         note_longest_silence, &longest_ms);
+    assert_in_range(longest_ms, SECONDS(25), SECONDS(37));
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +364,7 @@ int main(void)
         cmocka_unit_test(change_on_full_disk_is_applied_or_rejected),
         cmocka_unit_test(a_disk_that_fails_starts_nothing_more),
         cmocka_unit_test(lost_manual_run_starts_again_while_its_request_is_valid),
+        cmocka_unit_test(time_offline_is_not_overstated_in_a_large_fleet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

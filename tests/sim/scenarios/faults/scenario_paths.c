@@ -92,6 +92,9 @@ static void new_job_starts_although_its_replicas_cannot_be_dialled(void **state)
         assert_int_equal(path_of(sim, 1, 1).path, CONTROL_PATH_OUTBOUND_ONLY);
         assert_int_equal(path_of(sim, 1, 0).path, CONTROL_PATH_DIRECT);
         assert_string_equal(path_of(sim, 1, 2).via, "n1");
+        sim_node_power_cut(sim->nodes[4]);
+        sim_run(sim, SECONDS(30));
+        assert_int_equal(path_of(sim, 0, 4).path, CONTROL_PATH_OUTBOUND_ONLY); // `doctor` must not test it
         scenario_end(sim);
     }
 }

@@ -128,6 +128,14 @@ static void problem_with_its_own_hint_gets_no_second_one(void **state)
     assert_null(strstr(reason_text(find().reasons[0].packed).text, "katydid edit"));
 }
 
+static void job_that_waits_for_an_offline_node_needs_no_edit(void **state)
+{
+    (void)state;
+    jobs_set_problem(job_called("a"), reason_make(REASON_NODE_OFFLINE, "nas").packed);
+    assert_one_problem("job a", "nas");
+    assert_null(strstr(reason_text(find().reasons[0].packed).text, "katydid edit"));
+}
+
 static void overflow_line_counts_the_remaining_problems(void **state)
 {
     (void)state;
@@ -247,6 +255,7 @@ int main(void)
         SUPPORT_CORE_TEST(longest_job_name_is_not_truncated_in_the_hint),
         SUPPORT_CORE_TEST(jobs_that_share_a_problem_share_a_line),
         SUPPORT_CORE_TEST(problem_with_its_own_hint_gets_no_second_one),
+        SUPPORT_CORE_TEST(job_that_waits_for_an_offline_node_needs_no_edit),
         SUPPORT_CORE_TEST(overflow_line_counts_the_remaining_problems),
         SUPPORT_CORE_TEST(shared_problem_counts_once_in_the_overflow),
         SUPPORT_CORE_TEST(expelled_or_cloned_node_reports_only_that),
