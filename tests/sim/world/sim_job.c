@@ -337,8 +337,8 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
 {
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
-    request.not_before_ms = sim_wall_ms(sim);
-    request.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
+    request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
+    request.not_after_ms = request.not_before_ms + REQUEST_TTL_MS;
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");

@@ -190,6 +190,31 @@ static void ordinary_restart_causes_no_fill_in_run(void **state)
     scenario_end(sim);
 }
 
+static void expect_a_record(const struct control_reply *reply, void *context)
+{
+    (void)context;
+    if (reply->kind == CONTROL_REPLY_WHY)
+        assert_int_not_equal(reason_code(reply->is.why.reason), REASON_WHY_NO_RECORD);
+}
+
+static void manual_runs_and_why_work_while_the_clock_catches_up(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(320, 1);
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &(struct sim_job){.name = "report", .every_ms = HOURS(24)});
+    reboot(node, -(int64_t)MINUTES(10));
+    sim->jobs->ahead_ms = -(int64_t)MINUTES(10); // the operator has the same clock
+    scenario_run_now(node, "report");
+    for (int i = 0; i < 60; i++) {
+        sim_run(sim, 700);
+        scenario_request(node, &(struct control_request){.kind = CONTROL_WHY, .job = "main/pulse", .run = ""},
+                         expect_a_record, NULL);
+    }
+    assert_int_equal(scenario_starts(sim, "report"), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -198,6 +223,7 @@ int main(void)
         cmocka_unit_test(fleet_that_steps_back_keeps_intervals_through_pause_and_failover),
         cmocka_unit_test(fill_in_runs_fan_out_retry_and_start_downstream_jobs),
         cmocka_unit_test(ordinary_restart_causes_no_fill_in_run),
+        cmocka_unit_test(manual_runs_and_why_work_while_the_clock_catches_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
