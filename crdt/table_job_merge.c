@@ -303,6 +303,38 @@ const struct table_record *table_job_next_pause(const struct table_job *job, con
     return record;
 }
 
+// Returns the wall time at which the pause expires or was first lifted, or INT64_MAX if neither applies.
+static int64_t pause_end_ms(const struct table_job *job, const struct table_record *pause)
+{
+    int64_t end_ms = pause->until_ms ? pause->until_ms : INT64_MAX;
+    for (const struct table_record *record = job->records; record; record = record->next)
+        for (size_t i = 0; is_resume_of(record, pause->incarnation) && i < record->lift_count; i++)
+            if (hash_equal(&record->lifts[i], &pause->id.hash))
+                end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
+    return end_ms;
+}
+
+const struct table_record *table_job_find_ended_pause(const struct table_job *job, int64_t after_ms,
+                                                      int64_t wall_ms, int64_t *ret_end_ms)
+{
+    const struct table_record *first = NULL;
+    bool has_recent_resume = false; // usually false, which saves the quadratic search
+    for (const struct table_record *record = job->records; record; record = record->next)
+        has_recent_resume |= record->kind == TABLE_RECORD_RESUME && stamp_wall_ms(record->stamp) > after_ms;
+    for (const struct table_record *record = job->records; record; record = record->next) {
+        if (record->kind != TABLE_RECORD_PAUSE || record->incarnation != job->incarnation ||
+            !table_record_counts(record) || (!has_recent_resume && record->until_ms <= after_ms) ||
+            (first && first->stamp < record->stamp))
+            continue;
+        const int64_t end_ms = pause_end_ms(job, record);
+        if (end_ms <= after_ms || end_ms > wall_ms)
+            continue;
+        first = record;
+        *ret_end_ms = end_ms;
+    }
+    return first;
+}
+
 const struct table_record *table_job_next_conflict(const struct table_job *job,
                                                    const struct table_record *last)
 {

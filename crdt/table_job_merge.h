@@ -67,6 +67,11 @@ struct table_record *table_job_find_surplus(const struct table_job *job);
 
 // Returns true if the job has a pause that no resume has ended and that has not expired at `wall_ms`.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
+// Returns the earliest pause that was over by `wall_ms` but lasted beyond `after_ms`, or NULL. Sets
+// *ret_end_ms to the wall time at which it expired or was lifted. A lifted pause is found only while its
+// superseded record is kept.
+const struct table_record *table_job_find_ended_pause(const struct table_job *job, int64_t after_ms,
+                                                      int64_t wall_ms, int64_t *ret_end_ms);
 // Returns the wall time at which the job was deleted, or INT64_MAX if no deletion is on record. A job can be
 // deleted and created again, so `incarnation` selects which of its lifetimes is meant.
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);

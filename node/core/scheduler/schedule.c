@@ -133,6 +133,7 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     if (!state->compiled)
         return;
     local_due_rewind(state);
+    suspension_skip_ended_pauses(schedule, job, state);
     open_hold_due_times(schedule->jobs, job, state, schedule->self->wall_ms);
     misfire_apply(schedule, job, state);
     // At most 1000 claims per call, to keep the event loop responsive; the next call continues

@@ -59,12 +59,11 @@ static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX 
         strcat(out, "...");
 }
 
-static struct cause explain_pause(const struct schedule *schedule, const struct job *job)
+// `pause` may be NULL. `count` is the number of pauses in effect.
+static struct cause explain_pause(const struct schedule *schedule, const struct table_record *pause,
+                                  size_t count)
 {
     char note[NOTE_SIZE_MAX + sizeof "..."];
-    size_t count;
-    const struct table_record *pause =
-        first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
     if (!pause)
         return (struct cause){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
     struct node_id signer = table_record_signer(pause);
@@ -81,7 +80,10 @@ static void find_cause(const struct schedule *schedule, const struct job *job, s
     *ret = (struct cause){0};
     int64_t failed_ms = self_pause_ms(schedule, job);
     if (job->spec.is_paused) {
-        *ret = explain_pause(schedule, job);
+        size_t count;
+        const struct table_record *pause =
+            first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
+        *ret = explain_pause(schedule, pause, count);
     } else if (job->spec.is_denied) {
         ret->status = LEDGER_DENIED;
         reason_append(&ret->reason, reason_string(job->problem, "cause").text);
@@ -156,6 +158,26 @@ void suspension_flush(struct schedule *schedule, struct job *job)
             until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), state, first_ms),
                                (int64_t)SCHEDULE_LATE_MS);
         settle(schedule, job, state, until_ms);
+    }
+}
+
+void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, struct trigger_state *state)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    int64_t due_ms, end_ms;
+    if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) || due_ms > wall_ms)
+        return;
+    for (const struct table_record *pause;
+         (pause = table_job_find_ended_pause(job->row, due_ms, wall_ms, &end_ms)); due_ms = end_ms) {
+        const struct cause cause = explain_pause(schedule, pause, 1);
+        if (!due_next(state->compiled, MAX_OF(cause.from_ms, state->cursor.decided_ms), &due_ms) ||
+            due_ms >= end_ms)
+            continue;
+        open_hold_due_times(schedule->jobs, job, state, cause.from_ms);
+        (void)misfire_miss(schedule, job, state, cause.from_ms);
+        (void)schedule_skip_until(
+            schedule, job, state, end_ms - 1,
+            &(struct ledger_skip){.status = cause.status, .reason = cause.reason.packed});
     }
 }
 

@@ -27,6 +27,7 @@
 
 struct job;
 struct schedule;
+struct trigger_state;
 
 enum {
     SUSPENSION_FIRST_MS = 60000,
@@ -42,6 +43,9 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
 // Writes the skip record for the due times that have passed so far while the job is suspended. Called before
 // this node answers another node's request to take over the job.
 void suspension_flush(struct schedule *schedule, struct job *job);
+// Records as skipped the calendar trigger's unhandled due times that fell into a pause which has since ended.
+// There are such due times if the pause ended while the job had no owner, for example during a restart.
+void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, struct trigger_state *state);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
 void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
 // Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given

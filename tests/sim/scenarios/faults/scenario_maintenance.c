@@ -123,7 +123,6 @@ static void maintain(uint64_t seed, size_t node_count, uint64_t off_ms, uint64_t
                      SIM_PUT_ADDED);
     sim_run(sim, MINUTES(1));
     restart_in_turn(sim, pause_ms);
-    sim_run(sim, SECONDS(20));
     for_each_job(sim, scenario_resume);
     expect_nothing_open(sim, limit_ms);
 
@@ -186,6 +185,35 @@ static void run_stopped_by_a_restart_starts_again(void **state)
     scenario_end(sim);
 }
 
+static void resume_right_after_a_restart_keeps_due_times_skipped(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 24; seed++) {
+        struct sim *sim = scenario_begin(seed + 1, 1 + seed % 3, START);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "often", .every_ms = SECONDS(10)});
+        sim_run(sim, SECONDS(45));
+        struct sim_node *owner = scenario_owner(sim, "often");
+        pause_job(owner, "often");
+        const size_t passed = (size_t)(sim_wall_ms(sim) - scenario_time(START)) / 10000;
+        sim_run(sim, MINUTES(3));
+        if (seed % 2)
+            sim_node_power_cut(owner);
+        else
+            sim_node_shut_down(owner);
+        sim_run(sim, SECONDS(2));
+        sim_node_switch_on(owner);
+        while (!owner->core || !owner->core->self.is_ready)
+            sim_run(sim, 10);
+        sim_run(sim, seed / 6 * 300);
+        const size_t paused = (size_t)(sim_wall_ms(sim) - scenario_time(START)) / 10000 - passed;
+        scenario_resume(owner, "often");
+        sim_run(sim, SECONDS(65));
+        assert_int_equal(scenario_count(owner, "often", LEDGER_MISSED), 0);
+        assert_int_equal(scenario_count(owner, "often", LEDGER_SKIPPED), paused);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +221,7 @@ int main(void)
         cmocka_unit_test(node_that_just_went_offline_leaves_nothing_open),
         cmocka_unit_test(node_that_is_long_offline_leaves_nothing_open),
         cmocka_unit_test(run_stopped_by_a_restart_starts_again),
+        cmocka_unit_test(resume_right_after_a_restart_keeps_due_times_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
