@@ -15,6 +15,7 @@ foreach(source ${unit_tests})
                                                PkgConfig::jansson unit_support)
     katydid_test(unit.${name} PROGRAM test_${name})
 endforeach()
+target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
 
 add_subdirectory(fuzz)
 add_subdirectory(calendar)

@@ -40,6 +40,8 @@ struct attempt {
     // reports the attempt during a takeover, when the owner sends the attempt to another node, or when the
     // owner starts the attempt's tasks.
     struct ledger_epoch running;
+    // The epoch in which this node assigned the attempt to another node, until it sends START; otherwise zero
+    struct ledger_epoch unsent;
     uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
     uint8_t loss;      // enum attempts_loss
     bool has_started;  // the result shows that the command was started

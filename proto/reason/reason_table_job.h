@@ -75,6 +75,11 @@
     ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone") \
     ROW(NODE_UNAVAILABLE, OTHER, "{node} is not accepting work") \
     ROW(NODE_STALLED, OTHER, "{node} is stalled: {cause:reason}") \
+    ROW(NODE_UNREACHABLE, OTHER, "{node} is unreachable from {from}|; run `katydid doctor` on both") \
+    ROW(GROUP_BLOCKED, OTHER, \
+        "group {group} grants no permits until {node} answers|; run `katydid doctor` there") \
+    ROW(RESULTS_BLOCKED, OTHER, "its results may not reach job {job:job}: {cause:reason}") \
+    ROW(ALERTS_BLOCKED, OTHER, "its alerts are not sent: {cause:reason}") \
     ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
     ROW(NODE_CLOCK_UNTRUSTED, OTHER, "the clock on {node} is not trusted") \
     ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \

@@ -75,6 +75,7 @@
     ROW(LOG_RUNNER_DENIED, OTHER, "denied by the runner (rule {rule:number}): {cause:reason}") \
     ROW(LOG_ADOPTED, OTHER, "adopted the run, which was still in progress") \
     ROW(LOG_EXECUTOR_DIED, OTHER, "{node} died after claiming attempt {attempt:number}") \
+    ROW(LOG_EXECUTOR_UNREACHABLE, OTHER, "took attempt {attempt:number} back from {node}, which is unreachable") \
     ROW(LOG_RETRY, OTHER, "retrying as attempt {attempt:number} (attempt {previous:number}: {outcome})") \
     ROW(LOG_WAITS_FOR_LOCAL_TIME, OTHER, \
         "waits until {until:time}, when the run is due by this node's time zone data; update tzdata") \

@@ -28,6 +28,7 @@ WRITERS = {
     "job.is_sent_to_runner": ["node/core/scheduler/launch_request.c"],
     "job.suspension": ["node/core/scheduler/suspension_skips.c"],
     "job.breaker": ["node/core/scheduler/self_pause.c"],
+    "job.path_warning": ["node/core/scheduler/path_warning.c"],
     "job.open": ["node/core/job/open_occurrences.c"],
     "job.evidence": ["node/core/job/evidence.c"],
     "job_spec": ["node/core/ingest/job_compile.c"],

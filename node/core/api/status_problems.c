@@ -331,7 +331,10 @@ static void find_failures(const struct api *api, uint64_t since_ms, struct found
         const struct job *job = api->jobs->items[i];
         bool is_reported = job->reported.received_ms >= since_ms && jobs_is_failure(&job->reported.last);
         bool is_own = job->ownership.role == OWNER_STATE_OWNER && jobs_is_failure(&job->outcomes.last);
-        if (!job->row || job->spec.is_paused || jobs_diagnostic(api->jobs, job) || !(is_reported || is_own))
+        if (!job->row || job->spec.is_paused || !(is_reported || is_own))
+            continue;
+        const char *problem = jobs_diagnostic(api->jobs, job);
+        if (problem && problem != job->path_warning) // a missing path need not be why the run failed
             continue;
         const char *outcome =
             ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
@@ -348,11 +351,11 @@ static void find_failures(const struct api *api, uint64_t since_ms, struct found
 static bool has_next_step(const char *problem)
 {
     static const enum reason_code CODES[] = {
-        REASON_SELF_PAUSED,          REASON_SIGNER_REVOKED, REASON_SIGNER_EXPIRED,
-        REASON_SIGNER_POSTDATED,     REASON_OWNER_TOO_OLD,  REASON_SEE_RUNS,
-        REASON_EARLIER_RUNS_UNKNOWN, REASON_NODE_OFFLINE,   REASON_NODE_NOT_SEEN,
-        REASON_NODE_DRAINED,         REASON_NODE_DISK_FULL, REASON_NODE_UNAVAILABLE,
-        REASON_NODE_CLOCK_UNTRUSTED};
+        REASON_SELF_PAUSED,          REASON_SIGNER_REVOKED,   REASON_SIGNER_EXPIRED,
+        REASON_SIGNER_POSTDATED,     REASON_OWNER_TOO_OLD,    REASON_SEE_RUNS,
+        REASON_EARLIER_RUNS_UNKNOWN, REASON_NODE_OFFLINE,     REASON_NODE_NOT_SEEN,
+        REASON_NODE_DRAINED,         REASON_NODE_DISK_FULL,   REASON_NODE_UNAVAILABLE,
+        REASON_NODE_CLOCK_UNTRUSTED, REASON_NODE_UNREACHABLE, REASON_GROUP_BLOCKED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;

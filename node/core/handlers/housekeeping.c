@@ -21,6 +21,7 @@
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
+#include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/link_monitor.h"
 #include "node/core/triggers/interval_fill_in.h"
@@ -69,6 +70,7 @@ static void maintain_job(struct core *core, struct job *job)
     late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
+    path_warning_tick_job(&core->schedule, job);
     settlement_tick_job(&core->ingest, job);
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
@@ -129,6 +131,9 @@ static void start_round(struct core *core)
     retired_tick(&core->ingest);
     manual_runs_tick(&core->schedule);
     dispatch_tick(&core->schedule);
+    remote_dispatch_tick(&core->schedule);
+    for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
+        takeover_reacquire(&core->takeovers, job);
     remote_dispatch_offer(&core->schedule);
     core->round = (struct core_round){.left_count = core->jobs.count};
     maintain_jobs(core);

@@ -137,10 +137,16 @@ static bool is_unreachable(const struct jobs *jobs, const struct node_id *id)
     return stall_of(jobs->fleet, id) == MEMBER_STALL_NO_LINKS;
 }
 
+static bool has_no_path(const struct placement_request *request, const struct node_id *id)
+{
+    return node_id_is_among(id, request->unreachable, request->unreachable_count);
+}
+
 static bool is_allowed(const struct choice *choice, const struct node_id *id)
 {
     const struct attempts_key *key = choice->request->key;
-    bool can_dispatch = choice->can_dispatch && !is_unreachable(choice->jobs, id);
+    bool can_dispatch =
+        choice->can_dispatch && !is_unreachable(choice->jobs, id) && !has_no_path(choice->request, id);
     if (node_id_equal(id, &choice->jobs->self->id) ? choice->request->is_offload : !can_dispatch)
         return false;
     return is_pinned(key) ? node_id_equal(id, &key->target) : placement_allows(choice->jobs, key, id);
@@ -197,17 +203,25 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
 }
 
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,
-                                const struct attempts_key *key)
+                                const struct placement_request *placement)
 {
+    const struct attempts_key *key = placement->key;
     const struct run_request *request = find_request(jobs, key);
     const struct node_id *node = is_pinned(key)                                     ? &key->target
                                  : request && job->spec.fanout_kind != SPREAD_NODES ? request->targets
                                                                                     : NULL;
+    for (size_t i = 0; !node && i < placement->unreachable_count; i++)
+        if (jobs_runs_on(jobs, job, &placement->unreachable[i]) &&
+            placement_allows(jobs, key, &placement->unreachable[i]))
+            node = &placement->unreachable[i];
     if (!node)
         return reason_make(REASON_NO_NODE_LEFT);
     if (fleet_is_counted(jobs->fleet, node) && is_unreachable(jobs, node))
         return reason_make(REASON_NODE_STALLED, fleet_node_name(jobs->fleet, node),
                            stall_explain(MEMBER_STALL_NO_LINKS).packed);
+    if (has_no_path(placement, node))
+        return reason_make(REASON_NODE_UNREACHABLE, fleet_node_name(jobs->fleet, node),
+                           fleet_node_name(jobs->fleet, &jobs->self->id));
     const char *feature = jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), node);
     if (feature)
         return reason_make(REASON_OWNER_TOO_OLD, feature, fleet_node_name(jobs->fleet, node));

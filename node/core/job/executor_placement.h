@@ -1,7 +1,8 @@
 // executor_placement.h - placement: how a job's owner chooses the node that executes an attempt.
 //
-// The candidates are the nodes that may run the job. If a run request or a task of a rollout names specific
-// nodes, only those are candidates. The owner prefers, in this order, a node that:
+// The candidates are the nodes that may run the job and that the owner can reach. If a run request or a task
+// of a rollout names specific nodes, only those are candidates. The owner prefers, in this order, a node
+// that:
 // - is not suspected of having failed;
 // - has not already failed this run (with `retry_on: other`);
 // - has a free slot;
@@ -25,6 +26,8 @@ struct placement_request {
     const struct attempts_key *key;
     const struct node_id *declined; // nodes that just declined the attempt; ranked last
     size_t declined_count;
+    const struct node_id *unreachable; // live nodes to which the owner has no path; never chosen
+    size_t unreachable_count;
     // The owner is busy and wants another node to run the attempt; only nodes with a free slot qualify
     bool is_offload;
 };
@@ -38,7 +41,7 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
                       struct node_id *ret_node);
 // Returns the reason why no node can be chosen to execute the occurrence.
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,
-                                const struct attempts_key *key);
+                                const struct placement_request *request);
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
 // them.
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);

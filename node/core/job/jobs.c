@@ -50,6 +50,7 @@ static void job_free(struct job *job)
     attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
     free(job->reported.warning);
+    free(job->path_warning);
     free(job->takeover.peers);
     free(job->takeover.early);
     open_free(job->open);
@@ -197,7 +198,7 @@ const char *jobs_warning(const struct job *job)
     for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
         if (job->triggers[i].warning)
             return job->triggers[i].warning;
-    return job->open && !job->spec.is_paused ? job->open->warning : NULL;
+    return job->open && job->open->warning && !job->spec.is_paused ? job->open->warning : job->path_warning;
 }
 
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)

@@ -239,6 +239,7 @@ struct job {
     uint32_t run_count;     // number of this job incarnation's runs on this node (run/local_runs.h)
     bool has_open_fanout;   // a run made of several tasks may be in progress (scheduler/fanout.h)
     bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
+    char *path_warning;     // owned; see scheduler/path_warning.h, or NULL
     char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
     struct job_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended

@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/stall.h"
+#include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -19,6 +20,7 @@ static bool is_overdue(const struct takeovers *takeovers, const struct job_takeo
 {
     const uint64_t now_ms = takeovers->self->now_ms;
     bool is_known_silent = stall_is_active(takeovers->fleet, &peer->id) ||
+                           remote_dispatch_is_unreachable(takeovers->schedule, &peer->id) ||
                            takeovers->fleet->stall.state == MEMBER_STALL_NO_LINKS ||
                            (state && now_ms < state->takeover_silent_until_ms);
     uint64_t since_ms = MAX_OF(peer->asked_ms, state ? state->takeover_reply_ms : 0);

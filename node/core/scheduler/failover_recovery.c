@@ -103,11 +103,13 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
 
 // Returns true if the executor of an unfinished attempt is dead, did not answer the takeover or has a
 // stalled runner, so that the attempt may have run. Otherwise the executor abandoned the attempt in a
-// takeover, suspend or restart.
+// takeover, suspend or restart, or never received it.
 static bool is_lost(const struct schedule *schedule, const struct job *job, const struct attempt *attempt)
 {
     bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
     assert(attempt->status == LEDGER_OPEN);
+    if (attempt->unsent.number && ledger_epoch_compare(&attempt->unsent, &attempt->epoch) == 0)
+        return false;
     return !is_local && (fleet_is_offline(schedule->fleet, &attempt->executor) ||
                          jobs_awaits_reply(job, &attempt->executor) ||
                          stall_of(schedule->fleet, &attempt->executor) == MEMBER_STALL_RUNNER);
@@ -189,6 +191,12 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
     return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
 }
 
+static struct reason explain_unreachable(const struct schedule *schedule, const struct attempt *attempt)
+{
+    return reason_make(REASON_NODE_UNREACHABLE, fleet_node_name(schedule->fleet, &attempt->executor),
+                       fleet_node_name(schedule->fleet, &schedule->self->id));
+}
+
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
                       enum ledger_status status)
 {
@@ -211,6 +219,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
     else if (plan->attempt > 1 && !plan->is_lost)
         reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);
+    else if (remote_dispatch_is_unreachable(schedule, &plan->open->executor))
+        reason = explain_unreachable(schedule, plan->open);
     else
         reason = reason_make(plan->is_lost ? REASON_EXECUTOR_DIED : REASON_CLAIM_ABANDONED,
                              fleet_node_name(schedule->fleet, &plan->open->executor));
@@ -246,7 +256,10 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
 {
     enum ledger_status status = closing_status(schedule, job, due, plan);
     const struct attempt *ended = attempts_last_ended(due);
-    if (plan->is_lost)
+    if (plan->open && remote_dispatch_is_unreachable(schedule, &plan->open->executor))
+        event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_UNREACHABLE, plan->attempt,
+                      fleet_node_name(schedule->fleet, &plan->open->executor));
+    else if (plan->is_lost)
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {

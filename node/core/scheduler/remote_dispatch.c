@@ -10,6 +10,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/paths.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/sorted_array.h"
@@ -21,6 +22,7 @@
 void remote_dispatch_deinit(struct remote_dispatch *remote)
 {
     free(remote->items);
+    free(remote->unreachable);
     *remote = (struct remote_dispatch){0};
 }
 
@@ -104,11 +106,13 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     struct remote_dispatch_item *item =
         remote_dispatch_add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
     item->first_ticket = schedule->self->outbox.ticket + 1;
+    item->is_unsent = true;
     item->claimed_ms = schedule->self->now_ms;
     item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_TRIES * REMOTE_DISPATCH_RESEND_MS;
     ledger_writer_claim(schedule->ledger, job, &claim);
     struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
-    attempts_find_attempt(due, &claim.run)->running = job->ownership.epoch;
+    struct attempt *attempt = attempts_find_attempt(due, &claim.run);
+    attempt->running = attempt->unsent = job->ownership.epoch;
     // Remember when the attempt was queued, so that it is not considered late if the other node does not run
     // it and this node claims it again.
     due->queued_ms = pending->start_ms;
@@ -126,6 +130,8 @@ bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job
             declined[request.declined_count++] = item->claim.executor;
     }
     request.declined = declined;
+    request.unreachable = schedule->remote.unreachable;
+    request.unreachable_count = schedule->remote.unreachable_count;
     if (!placement_choose(schedule->jobs, job, &request, ret_node))
         return false;
     reserve_slot(schedule, ret_node);
@@ -137,11 +143,13 @@ bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job
 // belongs to would wait forever.
 static void close_unplaced(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-
+    const struct placement_request request = {.key = &pending->key,
+                                              .unreachable = schedule->remote.unreachable,
+                                              .unreachable_count = schedule->remote.unreachable_count};
     const struct ledger_claim claim = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
     if (!attempts_find(&job->attempts, &pending->key))
         ledger_writer_claim(schedule->ledger, job, &claim);
-    const struct reason reason = placement_explain(schedule->jobs, job, &pending->key);
+    const struct reason reason = placement_explain(schedule->jobs, job, &request);
     schedule_close(schedule, job, &pending->key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_MISSED,
                    reason.packed);
 }
@@ -225,15 +233,15 @@ bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
 // Returns the unfinished attempt that `item` tracks. Returns NULL if the attempt has ended, if the node
 // running it is dead, or if this node has lost or re-acquired the job since it assigned the attempt. An
 // ended attempt may have left the table, and a peer may since have sent its claim again without the result.
-static const struct attempt *find_open(const struct schedule *schedule, const struct job *job,
-                                       const struct remote_dispatch_item *item)
+static struct attempt *find_open(const struct schedule *schedule, const struct job *job,
+                                 const struct remote_dispatch_item *item)
 {
     const struct attempts_key key = remote_dispatch_key_of(item);
     bool is_owned = job && job->row && job->incarnation == item->claim.occurrence.incarnation &&
                     job->ownership.role == OWNER_STATE_OWNER &&
                     ledger_epoch_compare(&job->ownership.epoch, &item->claim.epoch) == 0;
     const struct attempts_row *due = is_owned ? attempts_find(&job->attempts, &key) : NULL;
-    const struct attempt *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
+    struct attempt *attempt = due ? attempts_find_attempt(due, &item->claim.run) : NULL;
     const bool is_open = attempt && attempt->status == LEDGER_OPEN &&
                          ledger_epoch_compare(&attempt->running, &item->claim.epoch) == 0;
     return is_open && !fleet_is_offline(schedule->fleet, &attempt->executor) ? attempt : NULL;
@@ -244,13 +252,18 @@ static const struct attempt *find_open(const struct schedule *schedule, const st
 static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item *item)
 {
     const struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
-    const struct attempt *attempt = find_open(schedule, job, item);
+    struct attempt *attempt = find_open(schedule, job, item);
     if (!attempt)
         return false;
+    item->state = REMOTE_DISPATCH_SENT;
+    item->next_ms = 0;
+    if (item->is_unsent && !links_find_working(schedule->net, &item->claim.executor, false))
+        return true;
+    item->is_unsent = false;
+    attempt->unsent = (struct ledger_epoch){0};
     remote_dispatch_send_message(schedule, job, item,
                                  attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
     uint64_t resend_ms = (uint64_t)REMOTE_DISPATCH_RESEND_MS << MIN_OF(item->tries, 16U);
-    item->state = REMOTE_DISPATCH_SENT;
     item->next_ms = schedule->self->now_ms + MIN_OF(resend_ms, (uint64_t)REMOTE_DISPATCH_RESEND_MS_MAX);
     item->tries++;
     return true;
@@ -282,6 +295,8 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
 
 static bool advance_item(struct schedule *schedule, struct remote_dispatch_item *item)
 {
+    if (item->is_unsent)
+        paths_search(schedule->net, &item->claim.executor, false);
     if (item->state == REMOTE_DISPATCH_CLAIMED)
         return await_replicas(schedule, item);
     if (schedule->self->now_ms < item->next_ms)
@@ -302,6 +317,49 @@ void remote_dispatch_send(struct schedule *schedule)
             remote->items[kept - 1] = remote->items[i];
     remote->count = kept;
 }
+
+// --- executors without a path ---
+
+bool remote_dispatch_is_unreachable(const struct schedule *schedule, const struct node_id *node)
+{
+    return node_id_is_among(node, schedule->remote.unreachable, schedule->remote.unreachable_count);
+}
+
+void remote_dispatch_tick(struct schedule *schedule)
+{
+    struct remote_dispatch *remote = &schedule->remote;
+    const bool is_due = schedule->self->now_ms >= remote->search_ms;
+    if (is_due)
+        remote->search_ms = schedule->self->now_ms + REMOTE_DISPATCH_SEARCH_MS;
+    for (size_t i = remote->unreachable_count; i-- > 0;) {
+        const struct node_id *node = &remote->unreachable[i];
+        if (fleet_is_offline(schedule->fleet, node) || links_find_working(schedule->net, node, false))
+            SORTED_REMOVE(remote->unreachable, remote->unreachable_count, i);
+        else if (is_due)
+            paths_search(schedule->net, node, false);
+    }
+}
+
+bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job)
+{
+    struct remote_dispatch *remote = &schedule->remote;
+    *ret_job = NULL;
+    for (size_t i = 0; i < remote->count; i++) {
+        const struct remote_dispatch_item *item = &remote->items[i];
+        const struct node_id *node = &item->claim.executor;
+        if (paths_unreachable_ms(schedule->net, node) < REMOTE_DISPATCH_UNREACHABLE_MS)
+            continue;
+        struct job *job = jobs_find(schedule->jobs, item->claim.occurrence.job);
+        if (!find_open(schedule, job, item))
+            continue;
+        if (!remote_dispatch_is_unreachable(schedule, node))
+            *APPEND(remote->unreachable, remote->unreachable_count, remote->unreachable_capacity) = *node;
+        *ret_job = job;
+    }
+    return *ret_job != NULL;
+}
+
+// --- cancelling ---
 
 // Marks an attempt on another node as cancelled and schedules a CANCEL message to that node. If the job's
 // previous owner assigned the attempt, this node is not tracking it yet and adds an entry for it.

@@ -12,6 +12,10 @@
 // queries the executor, which then either reports the run or abandons it for good. That is the only way to
 // get an attempt back: if the executor refuses or restarts, the owner repeats its takeover. An executor that
 // dies may have run the attempt, so a new attempt follows.
+//
+// An executor can be alive and yet have no path to the owner (transport/paths.h). After
+// REMOTE_DISPATCH_UNREACHABLE_MS the owner then repeats its takeover too, and places nothing on that node
+// until a link opens. The first START waits for a link, so the owner knows whether the attempt can have run.
 #ifndef NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
 #define NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
 
@@ -35,6 +39,8 @@ enum {
     REMOTE_DISPATCH_TRIES = 3,
     // START is sent anyway if a replica that answers probes has not stored the claim within this time
     REMOTE_DISPATCH_REPLICA_WAIT_MS = 15000,
+    REMOTE_DISPATCH_UNREACHABLE_MS = 15000, // an executor is given up after no path was found for this long
+    REMOTE_DISPATCH_SEARCH_MS = 10000,      // interval between the searches for a path to such a node
 };
 
 enum remote_dispatch_state {
@@ -54,11 +60,15 @@ struct remote_dispatch_item {
     uint64_t claimed_ms; // monotonic time at which the claim was written
     uint64_t next_ms;    // monotonic time of the next check
     uint32_t tries;
+    bool is_unsent; // this node wrote the claim and has not yet passed START to a link
 };
 
 struct remote_dispatch {
     struct remote_dispatch_item *items; // owned
     size_t count, capacity;
+    struct node_id *unreachable; // owned; live nodes that were given up as executors for lack of a path
+    size_t unreachable_count, unreachable_capacity;
+    uint64_t search_ms; // monotonic time of the next search for paths to those nodes
 };
 
 void remote_dispatch_deinit(struct remote_dispatch *remote);
@@ -71,6 +81,13 @@ void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
 // for the current event have been written.
 void remote_dispatch_send(struct schedule *schedule);
+// Forgets the unreachable nodes that have a link again or are offline, and searches for paths to the others.
+// Called once per second.
+void remote_dispatch_tick(struct schedule *schedule);
+// Gives up the executors to which no path has been found in time. Returns true and one job that waits for
+// such a node, if there is one. The caller must then repeat the takeover of that job and call again.
+bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job);
+bool remote_dispatch_is_unreachable(const struct schedule *schedule, const struct node_id *node);
 // Cancels attempts and tasks of the job that this node, as owner, assigned to other nodes. Cancels those of
 // the due time that `run` belongs to, or all of them if `run` is NULL.
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);

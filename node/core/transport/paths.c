@@ -351,6 +351,12 @@ void paths_advance(struct net *net)
 
 void paths_tick(struct net *net)
 {
+    net->paths.has_unreachable = false;
+    for (size_t i = 0; i < net->paths.count; i++) {
+        const struct path *path = net->paths.items[i];
+        net->paths.has_unreachable |= path->unreachable_ms && paths_unreachable_ms(net, &path->node) &&
+                                      !fleet_is_offline(net->fleet, &path->node);
+    }
     for (size_t i = net->links.count; i-- > 0;) {
         const struct link *link = net->links.items[i];
         if (links_is_relayed(link) && link->is_open)

@@ -68,6 +68,7 @@ struct paths {
     size_t count, capacity;
     struct node_id last_relay; // the relay that worked most recently, for any node
     uint64_t next_ms;          // earliest timer of a search or of link_monitor.h, or 0 if there is none
+    bool has_unreachable;      // at the last tick, paths_unreachable_ms() was not 0 for some live node
 };
 
 void paths_deinit(struct paths *paths);

@@ -100,6 +100,12 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
     return false;
 }
 
+bool completions_awaits(const struct completions_downstream *downstream, const struct job *job)
+{
+    return job->outcomes.last.status != LEDGER_OPEN &&
+           is_wanted(downstream, job->name, job->spec.is_hook, job->outcomes.last.status);
+}
+
 // --- storing completions ---
 
 static void remove_first(struct completions *store)

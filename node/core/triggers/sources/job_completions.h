@@ -93,6 +93,8 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
+// Returns true if the trigger waits for results like the last one of `job`.
+bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
 // Returns true if some upstream results have not been checked against the downstream jobs yet.
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale

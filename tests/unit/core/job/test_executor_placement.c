@@ -36,7 +36,10 @@ static void busy_owner_offloads_to_a_free_node_that_has_not_declined(void **stat
     assert_false(placement_is_needed(&core->jobs, job, &any, 2));
     assert_true(goes_to(job, (struct placement_request){.key = &any}, &core->self.id));
     assert_true(goes_to(job, (struct placement_request){.key = &any, .is_offload = true}, &idle));
-    assert_true(goes_to(job, (struct placement_request){&any, &idle, 1, true}, NULL));
+    assert_true(goes_to(
+        job,
+        (struct placement_request){.key = &any, .declined = &idle, .declined_count = 1, .is_offload = true},
+        NULL));
 }
 
 static void spread_over_n_nodes_gives_each_at_most_one_task(void **state)

@@ -13,6 +13,17 @@
 
 static struct support_core *const core = &support_core_fixture;
 
+// The fixture has no links, and keeps messages in the queues of the paths. The owner is told that it has one.
+static bool has_link;
+
+struct link *__wrap_links_find_working(const struct net *net, const struct node_id *node, bool is_direct);
+struct link *__wrap_links_find_working(const struct net *net, const struct node_id *node, bool is_direct)
+{
+    static struct link link;
+    (void)net, (void)node, (void)is_direct;
+    return has_link ? &link : NULL;
+}
+
 struct fixture { // test state with one rollout task assigned to another node
     struct job *job;
     struct jobs_pending pending;
@@ -46,15 +57,19 @@ static struct message_dispatch last_sent(const struct fixture *fixture)
 }
 
 // Dispatches the pending task, and asserts that the message is sent only once its claim is durable and
-// replicated.
+// replicated, and a link works.
 static void dispatch_task(const struct fixture *fixture)
 {
     size_t count = count_sent(fixture);
+    has_link = true;
     assert_true(remote_dispatch_place(&core->schedule, fixture->job, &fixture->pending));
     ledger_flush(&core->runs);
     assert_int_equal(count_sent(fixture), count);
     core->self.settled_ticket = core->self.outbox.ticket;
     replication_deinit(&core->ledger.replication);
+    has_link = false;
+    assert_int_equal(count_sent(fixture), count);
+    has_link = true;
     assert_int_equal(count_sent(fixture), count + 1);
 }
 
