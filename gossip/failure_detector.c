@@ -191,7 +191,9 @@ void detector_stream_acked(struct gossip *gossip, struct members_node *node, uin
         return;
     node->stream_acks += is_direct;
     node->is_behind = false;
-    routes_add_stream_delay(&gossip->members.routes, gossip->now_ms - sent_ms, gossip->now_ms);
+    // A ping that waited for the member to come back has measured its absence, not the network.
+    if (sent_ms >= node->confirmed_ms)
+        routes_add_stream_delay(&gossip->members.routes, gossip->now_ms - sent_ms, gossip->now_ms);
     if (!is_awaited && is_direct)
         routes_stream_works(&gossip->members, node);
     else if (is_awaited &&
