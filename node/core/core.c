@@ -365,6 +365,7 @@ static void handle_event(struct core *core, const struct event *event)
         links_closed(core, event->is.stream.stream);
         return;
     case EVENT_STOPPING:
+        contact_history_on_stop(&core->fleet);
         coalesce_write_all(&core->runs);
         return;
     }

@@ -41,6 +41,10 @@ target_link_libraries(sim_seeds PRIVATE random_runs)
 katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
 # An owner reboots twice while one replica has no TCP and the next owner has no UDP.
 katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
+# A node without UDP sees one node reboot, and then must notice the death of another in time.
+katydid_test(sim.seed_800469 NICE PROGRAM sim_seeds --seed 800469 --count 1)
+# After a fleet-wide power cut, one node is back within seconds and must not repeat the last run.
+katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

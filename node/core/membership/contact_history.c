@@ -12,6 +12,7 @@
 #include <string.h>
 
 enum { CHECK_INTERVAL_MS = 10 * 1000 };
+static const char STOP_KEY[] = CONTACT_META_PREFIX "stop";
 
 void contact_history_deinit(struct contact_history *history)
 {
@@ -52,9 +53,20 @@ void contact_history_load(struct fleet *fleet, const char *key, struct bytes val
     struct node_id id;
     struct reader reader = reader_of(value);
     uint64_t wall_ms = reader_u64(&reader);
-    if (reader_is_done(&reader) && wall_ms <= LIMIT_WALL_MS_MAX &&
-        hex_decode(key + strlen(CONTACT_META_PREFIX), id.b, sizeof id.b))
+    if (!reader_is_done(&reader) || wall_ms > LIMIT_WALL_MS_MAX)
+        return;
+    if (strcmp(key, STOP_KEY) == 0)
+        fleet->contacts.stopped_wall_ms = (int64_t)wall_ms;
+    else if (hex_decode(key + strlen(CONTACT_META_PREFIX), id.b, sizeof id.b))
         get_peer(&fleet->contacts, &id)->stored_wall_ms = (int64_t)wall_ms;
+}
+
+void contact_history_on_stop(struct fleet *fleet)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    buffer_add_u64(&value, (uint64_t)fleet->self->wall_ms);
+    if (fleet->self->is_loaded)
+        outbox_write_meta(&fleet->self->outbox, STOP_KEY, buffer_view(&value));
 }
 
 void contact_history_wake(struct fleet *fleet)
@@ -116,10 +128,21 @@ void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
         fleet->contacts.reunion_ms = (int64_t)fleet->self->now_ms;
 }
 
+// Returns when contact counts as lost with a peer that has not been heard from since this node's start.
+static int64_t assumed_loss_ms(const struct fleet *fleet)
+{
+    const struct contact_history *history = &fleet->contacts;
+    const int64_t earliest_ms = history->awake_ms - CONTACT_RESTART_MS;
+    const int64_t stopped_ms =
+        (int64_t)fleet->self->now_ms - (fleet->self->wall_ms - history->stopped_wall_ms);
+    // A power cut may have taken down the peers too, along with the record of what they had just run.
+    return stopped_ms >= earliest_ms ? earliest_ms : MAX_OF(earliest_ms, 0);
+}
+
 static struct contact_span find_period(const struct fleet *fleet, const struct contact_peer *peer)
 {
     const int64_t now_ms = (int64_t)fleet->self->now_ms;
-    const int64_t assumed_ms = fleet->contacts.awake_ms - CONTACT_RESTART_MS;
+    const int64_t assumed_ms = assumed_loss_ms(fleet);
     if (peer && peer->is_alive)
         return (struct contact_span){.since_ms = peer->since_ms, .until_ms = now_ms, .is_alive = true};
     if (peer && peer->since_ms && (peer->stored_wall_ms || peer->lost_ms >= assumed_ms))

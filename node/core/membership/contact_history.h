@@ -22,7 +22,8 @@ struct fleet;
 enum {
     CONTACT_STORE_MS = 600 * 1000,
     CONTACT_BRIEF_MS = 10 * 1000, // a shorter interruption, such as a restart of the peer, is ignored
-    // An unheard peer counts as lost this long before our start, so that a quick restart postpones no run
+    // An unheard peer counts as lost up to this long before our start, so that a quick restart postpones no
+    // run. Only after an orderly stop may that be before the machine's boot.
     CONTACT_RESTART_MS = 5000,
     // In a large fleet a peer is probed rarely, so its last reply can be much older than its failure. The
     // failure is assumed to lie at most this long before the first suspicion of a series.
@@ -46,6 +47,7 @@ struct contact_history {
     struct contact_peer *peers; // owned, sorted by id
     size_t count, capacity;
     int64_t awake_ms;                              // when this node started or woke from a long suspension
+    int64_t stopped_wall_ms;                       // Unix time of the last orderly stop, or 0
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
     int64_t reunion_ms;                            // latest sign that an offline peer is about to return
     uint64_t return_count;                         // number of times that a peer has come into contact
@@ -62,6 +64,7 @@ struct contact_span {
 void contact_history_deinit(struct contact_history *history);
 // Notes that this node has started, or has woken up after a suspension that peers took for its death.
 void contact_history_wake(struct fleet *fleet);
+void contact_history_on_stop(struct fleet *fleet); // stores the time of an orderly stop
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id); // a member's state changed
 // These two note that a message from the peer has arrived over a link, and that an expected one has not.
 void contact_history_on_message(struct fleet *fleet, const struct node_id *id);
