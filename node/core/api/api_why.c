@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -13,6 +14,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
@@ -449,7 +451,11 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
     int64_t recorded_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     const struct control_why why = nearest_due(definition ? job : NULL, api->self->wall_ms + 1);
-    if (job && why.before_ms > recorded_ms && why.before_ms > stamp_wall_ms(job->spec.since))
+    bool is_repeated_time = false; // after the clock went back, past due times are not run again
+    for (size_t i = 0; job && i < job->trigger_count; i++)
+        is_repeated_time |= fill_in_until_ms(api->ingest->schedule, &job->triggers[i]) != 0;
+    if (job && !is_repeated_time && why.before_ms > recorded_ms &&
+        why.before_ms > stamp_wall_ms(job->spec.since))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
 }

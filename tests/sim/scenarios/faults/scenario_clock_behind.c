@@ -203,12 +203,14 @@ static void manual_runs_and_why_work_while_the_clock_catches_up(void **state)
     struct sim *sim = begin(320, 1);
     struct sim_node *node = sim->nodes[0];
     scenario_define(node, &(struct sim_job){.name = "report", .every_ms = HOURS(24)});
+    scenario_define(node, &(struct sim_job){.name = "young", .every_ms = SECONDS(2)});
+    sim_run(sim, SECONDS(10));
     reboot(node, -(int64_t)MINUTES(10));
     sim->jobs->ahead_ms = -(int64_t)MINUTES(10); // the operator has the same clock
     scenario_run_now(node, "report");
     for (int i = 0; i < 60; i++) {
         sim_run(sim, 700);
-        scenario_request(node, &(struct control_request){.kind = CONTROL_WHY, .job = "main/pulse", .run = ""},
+        scenario_request(node, &(struct control_request){.kind = CONTROL_WHY, .job = "main/young", .run = ""},
                          expect_a_record, NULL);
     }
     assert_int_equal(scenario_starts(sim, "report"), 1);
