@@ -402,9 +402,17 @@ const struct attempt *attempts_find_assigned(const struct attempts_row *due)
     return NULL;
 }
 
+static bool was_assigned(const struct attempts_row *due)
+{
+    for (size_t i = 0; i < due->attempt_count; i++)
+        if (due->attempts[i].is_assigned)
+            return true;
+    return false;
+}
+
 // Removes the tasks of finished fan-out runs from memory. A run sorts before its tasks, so whether it stays
-// is already known when they are examined. A task that another node sent here is kept longer, because it may
-// still be queued and the job's owner may not consider the run finished.
+// is already known when they are examined. A task that another node sent here is kept longer: it may still be
+// queued, and once it has ended, only its row keeps a delayed copy of the dispatch from starting it again.
 static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 {
     struct attempt_table kept = {.items = table->items};
@@ -412,7 +420,7 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
         struct attempts_row *due = &table->items[i];
         const struct attempts_row *parent = find_parent(&kept, due);
         if (parent && is_settled(parent, before_ms) &&
-            (parent->settled_ms < before_ms || !attempts_find_assigned(due)))
+            (MAX_OF(parent->settled_ms, due->settled_ms) < before_ms || !was_assigned(due)))
             free(due->attempts);
         else
             kept.items[kept.count++] = *due;

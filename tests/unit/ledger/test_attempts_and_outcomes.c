@@ -273,6 +273,32 @@ static void dispatched_task_is_kept_when_its_run_is_marked_missed(void **state)
     attempts_deinit(&known);
 }
 
+// A copy of the dispatch may still be on its way, and must not start the task again.
+static void dispatched_task_is_kept_after_its_run_has_ended(void **state)
+{
+    struct attempt_table known = {0};
+    struct ledger_claim fan_out = claim_of(&bert, 60000, 1), task = claim_of(&anna, 60000, 1);
+    (void)state;
+    task.occurrence.target = anna;
+    const struct attempts_key key = attempts_key_of(&task.occurrence, 60000);
+    struct ledger_result run_result = result_of(&fan_out, LEDGER_OK),
+                         task_result = result_of(&task, LEDGER_OK);
+    run_result.ended_ms = 61000;
+    task_result.ended_ms = 70000;
+    attempts_claim(&known, &fan_out);
+    attempts_claim(&known, &task);
+    attempts_find(&known, &key)->attempts[0].is_assigned = true;
+    attempts_result(&known, &task_result, &anna);
+    attempts_result(&known, &run_result, &bert);
+    attempts_evict(&known, 1000, 0);
+    assert_non_null(attempts_find(&known, &key));
+    attempts_evict(&known, 62000, 0);
+    assert_non_null(attempts_find(&known, &key));
+    attempts_evict(&known, 71000, 0);
+    assert_int_equal(known.count, 0);
+    attempts_deinit(&known);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +312,7 @@ int main(void)
         cmocka_unit_test(ranges_merge_the_same_in_any_order),
         cmocka_unit_test(future_timestamps_are_clamped_to_now),
         cmocka_unit_test(dispatched_task_is_kept_when_its_run_is_marked_missed),
+        cmocka_unit_test(dispatched_task_is_kept_after_its_run_has_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
