@@ -222,6 +222,23 @@ static bool catch_up(struct ingest *ingest, struct job *job, struct trigger_stat
     return true;
 }
 
+// Splits a range that was listed while the clock was ahead, so that its past due times can be settled. Future
+// ones stay open if the cursor has passed them, because the scheduler will not come back to them.
+static void split_at_now(struct ingest *ingest, struct job *job, struct open_item *item)
+{
+    const struct trigger_state *state = &job->triggers[item->trigger];
+    const int64_t wall_ms = ingest->self->wall_ms, after_ms = MAX_OF(item->first_ms - 1, wall_ms);
+    const int64_t passed_ms = MIN_OF(item->last_ms, state->cursor.decided_ms);
+    struct open_item past = *item;
+    const bool has_past =
+        due_count_between(state->compiled, item->first_ms - 1, wall_ms, UINT32_MAX, &past.last_ms);
+    if (!clock_is_sure(ingest->self) || (!has_past && passed_ms == item->last_ms))
+        return;
+    open_replace(job, item, has_past ? &past : NULL);
+    (void)open_add_range(job, state, after_ms, passed_ms);
+    open_review_soon(job);
+}
+
 static void settle_range(struct ingest *ingest, struct job *job, struct open_item *item,
                          const struct answer *answer)
 {
@@ -233,13 +250,8 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
     int64_t after_ms = newest ? MIN_OF(newest->last_due_ms, item->last_ms) : item->first_ms - 1;
     if (!state.compiled)
         return;
-    if (item->last_ms > ingest->self->wall_ms) { // the range was listed while the clock was ahead
-        bool is_left = due_count_between(state.compiled, item->first_ms - 1, ingest->self->wall_ms,
-                                         UINT32_MAX, &rest.last_ms);
-        if (!clock_is_sure(ingest->self))
-            return;
-        open_replace(job, item, is_left ? &rest : NULL);
-        open_review_soon(job);
+    if (item->last_ms > ingest->self->wall_ms) {
+        split_at_now(ingest, job, item);
         return;
     }
     // After a record, no later one can have been deleted. Without any, all may have been.
