@@ -213,10 +213,8 @@ static void on_names_read(struct ledger *ledger, bool more)
             .mode = ANTI_ENTROPY_READING, .number = page->number, .index = (uint16_t)i};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, page->jobs[i].name, 0, page->moment_ms);
-        const struct job *job = jobs_find(ledger->jobs, page->jobs[i].name);
         query.recent_ms = page->jobs[i].recent_ms;
-        query.recent_runs =
-            job && job->spec.has_event_trigger ? ANTI_ENTROPY_RECENT_EVENT_COUNT : ANTI_ENTROPY_RECENT_COUNT;
+        query.recent_runs = page->jobs[i].recent_runs;
         anti_entropy_begin(ledger, &scan, &query);
     }
     end_page_if_answered(ledger);

@@ -69,7 +69,8 @@ struct anti_entropy_job { // one job in the batch of jobs being compared with th
     bool differs[OWNER_REPLICA_COUNT];
     size_t replica_count;
     struct settled_replicas keys;
-    int64_t recent_ms; // if not 0, only the recent history is compared, which starts no later than this
+    int64_t recent_ms;    // if not 0, only the recent history is compared, which starts no later than this
+    uint32_t recent_runs; // and has at least this many due times
     struct message_windows windows;
 };
 

@@ -198,5 +198,9 @@ bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job)
     if (has_moved && !state->stand_in_ms)
         state->stand_in_ms = ledger->self->now_ms + (uint64_t)left_ms;
     job->recent_ms = first_changed_ms(local, settled->stale_ms);
+    // The newest records of a former replica may be old, and the replicas would have to read all later ones.
+    if (settled_replicas_has(&settled->replicas, &ledger->self->id))
+        job->recent_runs =
+            local->spec.has_event_trigger ? ANTI_ENTROPY_RECENT_EVENT_COUNT : ANTI_ENTROPY_RECENT_COUNT;
     return !settled_jobs_has(&state->settled, job->name, &job->keys);
 }

@@ -175,6 +175,10 @@ static int find_recent(struct database *database, const struct effect_query *que
 {
     static const char sql[] = "SELECT MIN(last, ?2) FROM (SELECT DISTINCT last FROM item WHERE job = ?1 "
                               "ORDER BY last DESC LIMIT 1 OFFSET ?3)";
+    if (!query->recent_runs) {
+        *ret_from_ms = query->recent_ms;
+        return 0;
+    }
     return database_number(
         database, sql,
         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->recent_ms), SQL_NUMBER(query->recent_runs - 1)),

@@ -18,6 +18,7 @@ struct cost {
     uint64_t bytes;         // sent over all links
     uint64_t takeovers;     // (job, peer) pairs in takeover requests
     uint64_t largest_burst; // most bytes that one node sent within one millisecond
+    int64_t compared_ms;    // longest period of the job "frequent" that a replica was asked to read
 };
 
 static struct cost cost;
@@ -32,8 +33,20 @@ int __real_envelope_verify(const struct envelope *envelope, const struct fleet_i
 int __wrap_envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
                            const struct public_key *key, struct record_id *ret_id);
 
+static void count_comparison(struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct message_compare compare;
+    assert_int_equal(message_compare_decode(body, &arena, &compare), 0);
+    for (size_t i = 0; i < compare.count; i++)
+        if (strcmp(compare.jobs[i].job, "main/frequent") == 0)
+            cost.compared_ms = MAX_OF(cost.compared_ms, compare.moment_ms - compare.jobs[i].from_ms);
+}
+
 bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
+    if (type == MESSAGE_COMPARE)
+        count_comparison(body);
     static uint64_t burst_ms, burst;
     burst = body.size + (burst_ms == net->self->now_ms ? burst : 0);
     burst_ms = net->self->now_ms;
@@ -242,6 +255,32 @@ static void takeover_cost_does_not_grow_with_history(void **state)
     scenario_end(sim);
 }
 
+// A former replica has only old records. The replicas must not read everything since then for its sake.
+static void former_replica_compares_no_old_records_in_a_drain(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 5, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "frequent", .every_ms = SECONDS(2), .work = {"say=20"}});
+    sim_run(sim, SECONDS(30));
+    struct owner_rank rank;
+    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/frequent", &rank));
+    struct sim_node *replicas[] = {sim_clone_find(sim, &rank.nodes[1]), sim_clone_find(sim, &rank.nodes[2])};
+    for (size_t i = 0; i < COUNT_OF(replicas); i++)
+        sim_node_power_cut(replicas[i]);
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < COUNT_OF(replicas); i++)
+        sim_node_switch_on(replicas[i]);
+    sim_run(sim, MINUTES(10));
+    (void)take_cost(NULL);
+    sim_answer_free(
+        sim_client_request(sim, replicas[0], &(struct control_request){.kind = CONTROL_DRAIN, .now = true}));
+    sim_run(sim, SECONDS(20));
+    const struct cost drain = take_cost(NULL);
+    assert_in_range(drain.compared_ms, 0, MINUTES(3));
+    scenario_end(sim);
+}
+
 // A stand-in has only the recent history at first. It must get the rest, and a returning replica what it
 // missed.
 static void drained_replica_and_its_stand_in_end_up_with_all_history(void **state)
@@ -295,6 +334,7 @@ int main(void)
         cmocka_unit_test(large_output_is_caught_up_in_small_batches),
         cmocka_unit_test(open_claim_that_arrives_by_catch_up_is_settled),
         cmocka_unit_test(takeover_cost_does_not_grow_with_history),
+        cmocka_unit_test(former_replica_compares_no_old_records_in_a_drain),
         cmocka_unit_test(drained_replica_and_its_stand_in_end_up_with_all_history),
         cmocka_unit_test(replica_at_its_quota_still_follows_the_owner),
     };
