@@ -226,6 +226,8 @@ static void inject_faults(struct sim *sim, uint64_t for_ms)
 // Drains each node in turn for ten seconds.
 static struct cost drain_each(struct sim *sim, const char *what)
 {
+    // A takeover during a run needs a second round, so always begin at the same point of the jobs' period.
+    sim_run(sim, SECONDS(10) - sim->now_ms % SECONDS(10));
     (void)take_cost(NULL);
     for (size_t i = 0; i < 2 * sim->node_count; i++) {
         const struct control_request drain = {.kind = CONTROL_DRAIN, .now = i % 2 == 0, .undo = i % 2 == 1};
