@@ -140,6 +140,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
         struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
         if (!due->local_ms)
             due->local_ms = claim->local_ms;
+        if (ledger_root_is_zero(&due->root))
+            due->root = claim->root;
         struct attempt *attempt = attempts_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(table, due, &run);
@@ -167,6 +169,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &result->occurrence, run.due_ms);
+        if (ledger_root_is_zero(&due->root))
+            due->root = result->root;
         struct attempt *attempt = attempts_find_attempt(due, &run.id);
         if (!attempt)
             attempt = attempt_add(table, due, &run);

@@ -59,6 +59,7 @@ struct attempts_key { // identifies an occurrence within a job
 
 struct attempts_row { // one occurrence and its attempts
     struct attempts_key key;
+    struct ledger_root root;   // as stored in the occurrence's first known claim or result
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     int64_t settled_ms;        // wall time of the latest result or skip record

@@ -50,6 +50,13 @@ const struct ledger_occurrence *row_occurrence(const struct event_row *row)
     }
 }
 
+struct ledger_root row_root(const struct event_row *row)
+{
+    assert(row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP);
+    return ledger_root_of(row->kind == EVENT_ROW_RESULT ? &row->is.result.root : &row->is.skip.root,
+                          row_occurrence(row)->due_ms);
+}
+
 const char *row_job(const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);

@@ -44,6 +44,8 @@ void row_list_get(const struct row_list *list, size_t index, struct event_row *r
 const char *row_job(const struct event_row *row);
 // Returns the occurrence of a claim, result or skip record, or NULL for any other kind of row.
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
+// Returns the root of a result or skip record, or of the first run if it covers several.
+struct ledger_root row_root(const struct event_row *row);
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);

@@ -44,6 +44,16 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
     return memcmp(a->node.b, b->node.b, sizeof a->node.b);
 }
 
+struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms)
+{
+    return due_ms ? (struct ledger_root){.time_ms = due_ms} : *stored;
+}
+
+bool ledger_root_is_zero(const struct ledger_root *root)
+{
+    return !root->time_ms && hash_is_zero(&root->cause);
+}
+
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index)
 {
     return claim->occurrence.due_ms + (int64_t)(index * claim->step_ms);
@@ -194,6 +204,8 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_INSTANT(11, struct ledger_claim, at_ms),
     CODEC_ANY(12, struct ledger_claim, is_rerun),
     CODEC_INSTANT(13, struct ledger_claim, local_ms),
+    CODEC_INSTANT(210, struct ledger_claim, root.time_ms),
+    CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};
@@ -274,6 +286,8 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_SPAN(13, struct ledger_result, step_ms),
     CODEC_COUNTER(14, struct ledger_result, generation),
     CODEC_ID(15, struct ledger_result, definition),
+    CODEC_INSTANT(210, struct ledger_result, root.time_ms),
+    CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };
 static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledger_result),
@@ -299,6 +313,8 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_NUMBER(4, struct ledger_skip, status, LEDGER_DENIED, LEDGER_CANCELLED),
     CODEC_REASON(5, struct ledger_skip, reason),
     CODEC_INSTANT(6, struct ledger_skip, at_ms),
+    CODEC_INSTANT(210, struct ledger_skip, root.time_ms),
+    CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),
                                          .read = ledger_check_skip};

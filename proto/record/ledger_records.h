@@ -59,9 +59,23 @@ struct ledger_occurrence {
     struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
+// The run that began a chain of dependent runs. Every run of the chain carries the same root, by which a job
+// with several upstream jobs pairs their results (node/core/triggers/sources/upstream_fan_in.h).
+struct ledger_root {
+    // The due time, or the time of the event or run request. 0 for file, boot, member and alert triggers,
+    // whose time the nodes do not agree on.
+    int64_t time_ms;
+    struct hash cause; // the first run's cause, or zero if that run has a due time
+};
+// Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
+// is its own root, which is not stored.
+struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms);
+bool ledger_root_is_zero(const struct ledger_root *root);
+
 struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
-    struct run_id run; // id of the run; if the claim covers several due times, of the first run
+    struct ledger_root root; // see ledger_root_of()
+    struct run_id run;       // id of the run; if the claim covers several due times, of the first run
     struct node_id executor;
     uint64_t executor_generation;
     uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
@@ -91,6 +105,7 @@ extern const struct codec_record ledger_usage_record;
 
 struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     struct ledger_occurrence occurrence;
+    struct ledger_root root; // see ledger_root_of()
     struct run_id run;
     uint32_t attempt;
     enum ledger_status status; // not LEDGER_OPEN
@@ -123,6 +138,7 @@ int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t inde
 // Record kind 0x43: a skip record, which gives an outcome to one or more due times that had no run.
 struct ledger_skip {
     struct ledger_occurrence occurrence; // the first occurrence that this record covers
+    struct ledger_root root;             // see ledger_root_of()
     int64_t last_due_ms;
     uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
     // One of LEDGER_DENIED..LEDGER_CANCELLED; the other statuses apply only to runs that started

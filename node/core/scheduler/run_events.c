@@ -130,8 +130,10 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .generation = run->start.generation,
                                    .definition = run->start.definition,
                                    .usage = admission_usage(schedule, run)};
-    if (job)
+    if (job) {
+        result.root = cause_root(schedule->sources, job, &key);
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
+    }
     runs_end(schedule->runs, run);
     if (!job || !coalesce_result(schedule->runs, job, &result)) {
         runs_result_queued(schedule->runs, &result.run);
@@ -165,6 +167,7 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
 {
     const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
+                                         .root = cause_root(schedule->sources, job, &run->key),
                                          .run = run->id,
                                          .attempt = run->attempt,
                                          .status = LEDGER_LOST,

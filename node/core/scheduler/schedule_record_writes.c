@@ -18,6 +18,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     struct occurrence_id occurrence = jobs_occurrence_id(job, key);
     return (struct ledger_claim){
         .occurrence = jobs_occurrence(job, key),
+        .root = cause_root(schedule->sources, job, key),
         .run = run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, attempt),
         .executor = schedule->self->id,
         .executor_generation = schedule->self->generation,
@@ -90,6 +91,7 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     assert(is_skip_status(fields->status) && last_ms >= first->due_ms);
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, first);
+    record.root = cause_root(schedule->sources, job, first);
     record.last_due_ms = last_ms;
     record.at_ms = schedule->self->wall_ms;
     ledger_writer_apply_skip(job, &record);
@@ -103,6 +105,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     assert(attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &schedule->self->id));
     struct ledger_result result = *fields;
     result.occurrence = jobs_occurrence(job, &due->key);
+    result.root = cause_root(schedule->sources, job, &due->key);
     result.run = attempt->run;
     result.attempt = attempt->number;
     result.ended_ms = MAX_OF(fields->ended_ms, schedule->self->wall_ms);
@@ -137,6 +140,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     }
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, key);
+    record.root = cause_root(schedule->sources, job, key);
     record.last_due_ms = key->due_ms;
     record.at_ms = schedule->self->wall_ms;
     record.count = 1;

@@ -293,7 +293,7 @@ static struct proofs_result result_of(const struct event_row *row)
     struct proofs_result result = {.signer = row->signer,
                                    .upstream = {.occurrence = occurrence_id_of(occurrence),
                                                 .due_ms = occurrence->due_ms,
-                                                .cause = occurrence->cause,
+                                                .root = row_root(row),
                                                 .status = row_status(row),
                                                 .ended_ms = row_written_ms(row)}};
     memcpy(result.job, occurrence->job, sizeof result.job);

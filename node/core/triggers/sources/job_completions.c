@@ -16,6 +16,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
 
@@ -159,7 +160,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->result.job = item->occurrence.job;
     item->result.occurrence = occurrence_id_of(&item->occurrence);
     item->result.due_ms = item->occurrence.due_ms;
-    item->result.cause = item->occurrence.cause;
+    item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
     store->size += item->envelope.size;
 }
@@ -417,6 +418,15 @@ bool completions_send(struct trigger_sources *sources, const struct job *job, co
         (void)replication_send(sources->ledger, to, &envelope, 1);
     }
     return is_found;
+}
+
+void completions_root(const struct trigger_sources *sources, const struct job *job,
+                      const struct attempts_key *key, struct ledger_root *ret_root)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    struct completions_found found;
+    if (find_upstreams(sources, job, key, &view, &found))
+        *ret_root = view.results[found.chosen[0]].root;
 }
 
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,

@@ -116,6 +116,9 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job,
 // `to` is NULL, only checks that the results are known.
 bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
                       const struct node_id *to);
+// Writes the root that the occurrence inherits from its upstream results, unless they are unknown.
+void completions_root(const struct trigger_sources *sources, const struct job *job,
+                      const struct attempts_key *key, struct ledger_root *ret_root);
 // Returns a reason that lists the upstream results that triggered the occurrence.
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);

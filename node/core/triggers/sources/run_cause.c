@@ -1,6 +1,8 @@
 #include "node/core/triggers/sources/run_cause.h"
 
 #include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
@@ -10,6 +12,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/occurrence_id.h"
 
 #include <string.h>
 
@@ -28,6 +31,36 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
         return sources->self->wall_ms;
     uint64_t delay_ms = jobs_definition(sources->jobs, job)->triggers[key->trigger].delay_ms;
     return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, delay_ms);
+}
+
+static struct ledger_root derive_root(const struct trigger_sources *sources, const struct job *job,
+                                      const struct attempts_key *key)
+{
+    struct ledger_root root = {.cause = key->cause};
+    if (key->trigger == OCCURRENCE_RUN_REQUEST) {
+        const struct table_run_request *row =
+            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        if (row)
+            root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
+    } else if (cause_trigger_kind(sources, job, key->trigger) == DEFINITION_AFTER) {
+        completions_root(sources, job, key, &root);
+    } else {
+        const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
+        root.time_ms = event ? stamp_wall_ms(event->stamp) : 0;
+    }
+    return root;
+}
+
+struct ledger_root cause_root(const struct trigger_sources *sources, const struct job *job,
+                              const struct attempts_key *key)
+{
+    if (key->due_ms)
+        return (struct ledger_root){0};
+    const struct attempts_key of_run = attempts_parent_of(key);
+    const struct attempts_row *row = attempts_find(&job->attempts, key);
+    if (!row || ledger_root_is_zero(&row->root))
+        row = attempts_find(&job->attempts, &of_run);
+    return row && !ledger_root_is_zero(&row->root) ? row->root : derive_root(sources, job, key);
 }
 
 enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)

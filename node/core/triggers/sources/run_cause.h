@@ -45,6 +45,11 @@ size_t cause_count_recent(const struct trigger_sources *sources, const struct jo
 // otherwise the current time.
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key);
+// Returns the root to store in the occurrence's records (proto/record/ledger_records.h). It is derived from
+// the trigger event for the first claim, and copied from that claim afterwards, when the event may have
+// expired.
+struct ledger_root cause_root(const struct trigger_sources *sources, const struct job *job,
+                              const struct attempts_key *key);
 // Adds the details of the trigger event to a START frame. Returns false if the event is no longer known.
 bool cause_describe(const struct trigger_sources *sources, const struct job *job,
                     const struct attempts_key *key, struct frame_start *start);

@@ -44,7 +44,7 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
 
 static bool is_same_moment(const struct upstream_result *a, const struct upstream_result *b)
 {
-    return a->due_ms == b->due_ms && hash_equal(&a->cause, &b->cause);
+    return a->root.time_ms == b->root.time_ms && hash_equal(&a->root.cause, &b->root.cause);
 }
 
 // Compares results in a total order, so that all nodes agree on which one is the latest.
@@ -122,8 +122,8 @@ static struct hash cause_of_moment(const struct upstream_trigger *of, const stru
     hasher_start(&hasher, "katydid-join-1");
     hasher_add_text(&hasher, of->downstream);
     hasher_add_u64(&hasher, of->index);
-    hasher_add_u64(&hasher, (uint64_t)result->due_ms);
-    hasher_add(&hasher, result->cause.b, sizeof result->cause.b);
+    hasher_add_u64(&hasher, (uint64_t)result->root.time_ms);
+    hasher_add(&hasher, result->root.cause.b, sizeof result->root.cause.b);
     return hasher_finish(&hasher);
 }
 

@@ -23,7 +23,7 @@ struct upstream_result {
     const char *job; // "namespace/name"; borrowed
     struct occurrence_id occurrence;
     int64_t due_ms; // due time before jitter (the first, if the result covers several), or 0 if there is none
-    struct hash cause; // zero for a calendar occurrence
+    struct ledger_root root;
     enum ledger_status status;
     int64_t ended_ms;
     bool is_hook; // the upstream job itself depends on `*` or on a whole namespace, as far as this node knows

@@ -177,8 +177,9 @@ static void fan_in_needs_all_upstream_results(void **state)
     const struct definition_trigger trigger = {
         .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
     const struct upstream_trigger of = {"main/down", &trigger, 0};
-    const struct upstream_result ends[] = {{.job = "main/up", .due_ms = due_ms, .status = LEDGER_OK},
-                                           {.job = "main/other", .due_ms = due_ms, .status = LEDGER_OK}};
+    const struct upstream_result ends[] = {
+        {.job = "main/up", .root.time_ms = due_ms, .status = LEDGER_OK},
+        {.job = "main/other", .root.time_ms = due_ms, .status = LEDGER_OK}};
     assert_true(upstream_cause(&of, ends, 2, &start.cause_record));
     assert_true(send_proof(runner, &runner->node, &up, &start.cause_record, 0));
     assert_needed(runner, &start);

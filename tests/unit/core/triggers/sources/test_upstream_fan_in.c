@@ -24,6 +24,7 @@ static struct upstream_result end_of(const char *job, int64_t due_ms, enum ledge
     return (struct upstream_result){.job = job,
                                     .occurrence = {{{(uint8_t)job[5], (uint8_t)due_ms}}},
                                     .due_ms = due_ms,
+                                    .root.time_ms = due_ms,
                                     .status = status,
                                     .ended_ms = due_ms + 10};
 }
@@ -135,9 +136,9 @@ static void diamond_is_joined_by_the_common_upstream_occurrence(void **state)
     (void)state;
     struct hash cause;
     struct upstream_result ends[] = {end_of("main/a", 0, LEDGER_OK), end_of("main/b", 0, LEDGER_OK)};
-    ends[0].cause.b[0] = ends[1].cause.b[0] = 7;
+    ends[0].root.cause.b[0] = ends[1].root.cause.b[0] = 7;
     assert_true(cause_of(&JOIN, ends, 2, &cause));
-    ends[1].cause.b[0] = 8;
+    ends[1].root.cause.b[0] = 8;
     assert_false(cause_of(&JOIN, ends, 2, &cause));
 }
 
