@@ -1,18 +1,6 @@
 #include "node/ledger/rollout_batches.h"
 
-#include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
-
-static bool is_open(const struct definition *definition, const struct attempts_row *task)
-{
-    struct retry retry;
-    return task->status == LEDGER_OPEN || retry_find(definition, task, &retry);
-}
-
-static bool has_failed(const struct attempts_row *task)
-{
-    return ledger_status_is(task->status, LEDGER_IS_FAILURE) || task->status == LEDGER_DENIED;
-}
 
 static int64_t last_claimed_ms(const struct attempts_row *task)
 {
@@ -33,24 +21,8 @@ static bool is_before_stop(const struct attempts_row *parent, const struct attem
 bool rollout_must_repeat(const struct definition *definition, const struct attempts_row *parent,
                          const struct attempts_row *task)
 {
-    return has_failed(task) && task->skip == LEDGER_OPEN && is_before_stop(parent, task) &&
-           !is_open(definition, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
-}
-
-static void count_end(struct rollout *rollout, const struct attempts_row *parent,
-                      const struct attempts_row *task)
-{
-    bool is_fresh = !is_before_stop(parent, task);
-    if (task->status != LEDGER_OK && !has_failed(task)) {
-        rollout->unrun_count++;
-        rollout->unrun = MAX_OF(rollout->unrun, task->status);
-        return;
-    }
-    rollout->ok_count += task->status == LEDGER_OK;
-    rollout->failed_count += has_failed(task);
-    rollout->fresh_count += has_failed(task) && is_fresh;
-    if (is_fresh)
-        rollout->ended_ms = MAX_OF(rollout->ended_ms, task->settled_ms);
+    return run_task_has_failed(run_task_of_attempts(definition, task).status) && task->skip == LEDGER_OPEN &&
+           is_before_stop(parent, task) && attempts_last_attempt(task) < LIMIT_ATTEMPT_MAX;
 }
 
 struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
@@ -62,10 +34,13 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
         if (claimed_ms && (!rollout.started_ms || claimed_ms < rollout.started_ms))
             rollout.started_ms = claimed_ms;
         rollout.claimed_ms = MAX_OF(rollout.claimed_ms, claimed_ms);
-        if (is_open(definition, task))
-            rollout.open_count++;
-        else
-            count_end(&rollout, parent, task);
+        const struct run_task state = run_task_of_attempts(definition, task);
+        bool has_failed = run_task_has_failed(state.status);
+        run_outcome_add(&rollout.tasks, state);
+        if (is_before_stop(parent, task) || (state.status != LEDGER_OK && !has_failed))
+            continue;
+        rollout.fresh_count += has_failed;
+        rollout.ended_ms = MAX_OF(rollout.ended_ms, task->settled_ms);
     }
     return rollout;
 }
@@ -79,13 +54,13 @@ bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
 bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count)
 {
     uint32_t allowed_count =
-        rollout->ok_count < parts->canary_count ? 0 : count * parts->failed_percent / 100;
+        rollout->tasks.ok_count < parts->canary_count ? 0 : count * parts->failed_percent / 100;
     return rollout->fresh_count > allowed_count;
 }
 
 uint32_t rollout_batch_count(const struct rollout *rollout, const struct spread *parts, uint32_t count)
 {
-    if (rollout->ok_count < parts->canary_count)
-        return parts->canary_count - rollout->ok_count;
+    if (rollout->tasks.ok_count < parts->canary_count)
+        return parts->canary_count - rollout->tasks.ok_count;
     return MAX_OF(parts->batch_count ? parts->batch_count : count * parts->batch_percent / 100, 1U);
 }

@@ -11,19 +11,16 @@
 #define NODE_LEDGER_ROLLOUT_BATCHES_H
 
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/run_outcome.h"
 
 struct definition;
 struct spread;
 
-struct rollout {         // summary of the tasks in the attempt table
-    uint32_t open_count; // tasks that are running or await a retry
-    uint32_t ok_count;
-    uint32_t failed_count;    // includes timed-out, lost and denied tasks
-    uint32_t fresh_count;     // number of failures since the rollout was last stopped
-    uint32_t unrun_count;     // tasks that were missed, skipped, blocked or cancelled
-    enum ledger_status unrun; // highest status among the tasks that did not run
-    int64_t started_ms;       // wall time at which the first task was assigned to a node, or 0 if none
-    int64_t claimed_ms;       // wall time at which a task was last assigned to a node
+struct rollout { // summary of the tasks in the attempt table
+    struct run_outcome tasks;
+    uint32_t fresh_count; // number of failures since the rollout was last stopped
+    int64_t started_ms;   // wall time at which the first task was assigned to a node, or 0 if none
+    int64_t claimed_ms;   // wall time at which a task was last assigned to a node
     int64_t ended_ms; // wall time of the latest task result since the rollout was last stopped, or 0 if none
 };
 

@@ -160,6 +160,9 @@
     ROW(TASKS_FAILED, OTHER, \
         "{count:number} of {total:number} {unit} failed[, {unfinished:number} did not finish]") \
     ROW(TASKS_UNFINISHED, OTHER, "{count:number} of {total:number} {unit} did not finish") \
+    ROW(TASKS_COUNTED, OTHER, \
+        "{ok:number} ok[, {failed:number} failed][, {unfinished:number} did not finish]" \
+        "[, {open:number} in progress][, {offline:number} offline]") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
     ROW(ROLLOUT_REMOVED, OTHER, "the job is no longer a rolling job") \

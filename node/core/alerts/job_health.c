@@ -5,8 +5,8 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/retry_backoff.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
@@ -89,14 +89,11 @@ static int64_t time_of(const struct event_row *row)
     return skip->status == LEDGER_BLOCKED ? skip->occurrence.due_ms : skip->last_due_ms;
 }
 
-// Returns true if the failed run will be retried. A run that consists of several tasks is never retried as a
-// whole, only task by task.
 static bool will_retry(const struct trigger_sources *sources, const struct job *job,
                        const struct event_row *row)
 {
-    return row->kind == EVENT_ROW_RESULT && !job->spec.fanout_kind &&
-           retry_is_wanted(jobs_definition(sources->jobs, job), MAX_OF(row->is.result.attempt, 1U),
-                           row->is.result.status, row->is.result.ended_ms);
+    return row->kind == EVENT_ROW_RESULT &&
+           !run_result_is_final(jobs_definition(sources->jobs, job), &row->is.result);
 }
 
 void health_apply(struct trigger_sources *sources, const struct event_row *row)

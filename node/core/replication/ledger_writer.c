@@ -6,7 +6,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/circuit_breaker.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/limits.h"
 #include "proto/record/ledger_records.h"
 
@@ -56,10 +56,8 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
 // Returns true if the command failed and will be retried, so that the outcome of the run is still open.
 static bool awaits_retry(const struct jobs *jobs, const struct job *job, const struct ledger_result *result)
 {
-    if (!ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE) || !job->row || job->spec.fanout_kind)
-        return false;
-    const struct definition *definition = jobs_definition(jobs, job);
-    return definition && retry_is_wanted(definition, result->attempt, result->status, result->ended_ms);
+    return ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE) && job->row &&
+           !run_result_is_final(jobs_definition(jobs, job), result);
 }
 
 void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,

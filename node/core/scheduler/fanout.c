@@ -123,8 +123,7 @@ static void list_nodes(struct fanout *fanout)
 
 static void list_remaining(struct fanout *fanout)
 {
-    const struct rollout *rollout = &fanout->rollout;
-    fanout->count = rollout->open_count + rollout->ok_count + rollout->failed_count + rollout->unrun_count;
+    fanout->count = fanout->rollout.tasks.count;
     if (fanout->parts.kind == SPREAD_ROLLING)
         list_nodes(fanout);
     for (uint32_t i = 1; i <= fanout->parts.count; i++) {
@@ -153,18 +152,21 @@ static void claim_tasks(struct fanout *fanout, size_t count)
 
 // --- ending a fan-out run ---
 
+// Returns the state of the run if it ends now, with `unrun` as the outcome of the tasks that never started.
+static struct run_outcome final_state(const struct fanout *fanout, enum ledger_status unrun)
+{
+    struct run_outcome run = fanout->rollout.tasks;
+    while (run.count < fanout->count)
+        run_outcome_add(&run, (struct run_task){.status = unrun});
+    return run;
+}
+
 static struct reason explain_counts(const struct fanout *fanout)
 {
-    const struct rollout *rollout = &fanout->rollout;
-    const char *unit = fanout->parts.kind == SPREAD_SHARDS ? "shards"
-                       : fanout->parts.kind                ? "nodes"
-                                                           : "tasks";
-    uint32_t unrun_count = fanout->count - rollout->ok_count - rollout->failed_count;
-    if (rollout->failed_count)
-        return reason_make(REASON_TASKS_FAILED, rollout->failed_count, fanout->count, unit, unrun_count);
-    if (unrun_count)
-        return reason_make(REASON_TASKS_UNFINISHED, unrun_count, fanout->count, unit);
-    return reason_make(REASON_TASKS_OK, rollout->ok_count, fanout->count, unit);
+    const struct run_outcome run = final_state(fanout, LEDGER_SKIPPED);
+    return run_outcome_explain(&run, fanout->parts.kind == SPREAD_SHARDS ? "shards"
+                                     : fanout->parts.kind                ? "nodes"
+                                                                         : "tasks");
 }
 
 static void end_fanout(struct fanout *fanout, enum ledger_status status, const char *note)
@@ -183,14 +185,12 @@ static void end_fanout(struct fanout *fanout, enum ledger_status status, const c
 // use if some tasks were never started.
 static enum ledger_status status_of(const struct fanout *fanout, enum ledger_status unrun)
 {
-    if (fanout->count && fanout->rollout.ok_count == fanout->count)
-        return LEDGER_OK;
-    if (fanout->rollout.failed_count ||
-        attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key)))
-        // The fan-out run has failed if any task failed, or if it already has a result from an earlier
-        // rollout that was stopped.
+    const struct run_outcome run = final_state(fanout, unrun);
+    // A rollout that was stopped has a failed result already, and outcomes never fall.
+    if (run.status != LEDGER_OK &&
+        (run.failed_count || attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key))))
         return LEDGER_FAILED;
-    return fanout->rest_count || !fanout->rollout.unrun ? unrun : fanout->rollout.unrun;
+    return run.count ? run.status : unrun;
 }
 
 static void stop_rollout(struct fanout *fanout)
@@ -276,7 +276,7 @@ static void step_fanout(struct fanout *fanout, const struct attempts_row *due, b
     bool has_more = fanout->rest_count && !why && !is_cancelled;
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
-    else if (fanout->rollout.open_count)
+    else if (fanout->rollout.tasks.open_count)
         return;
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
@@ -323,11 +323,11 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
         cancel_tasks(&fanout);
     if (is_reshaped(&fanout)) // the fan-out settings changed, so start no further tasks
         fanout.parts = (struct spread){0};
-    if (fanout.rollout.open_count && fanout.parts.kind == SPREAD_ROLLING)
+    if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING)
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))
-        end_fanout(&fanout, fanout.rollout.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED,
+        end_fanout(&fanout, fanout.rollout.tasks.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED,
                    REASON_CONST(ROLLOUT_REMOVED));
     else
         step_fanout(&fanout, attempts_find(&job->attempts, &key), is_cancelled);

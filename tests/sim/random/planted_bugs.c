@@ -566,8 +566,8 @@ struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct
 {
     struct rollout rollout = __real_rollout_of(known, definition, fanout);
     if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
-        rollout.ok_count += rollout.failed_count;
-        rollout.failed_count = rollout.fresh_count = 0;
+        rollout.tasks.ok_count += rollout.tasks.failed_count;
+        rollout.tasks.failed_count = rollout.fresh_count = 0;
     }
     return rollout;
 }

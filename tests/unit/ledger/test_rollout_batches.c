@@ -44,11 +44,11 @@ static void tasks_are_counted_by_status(void **state)
     for (uint8_t i = 0; i < COUNT_OF(ends); i++)
         attempt(&known, i, 1, ends[i], DUE_MS + 100 * i);
     const struct rollout rollout = rollout_of(&known, &rolling, &known.items[0]);
-    assert_int_equal(rollout.open_count, 1);
-    assert_int_equal(rollout.ok_count, 1);
-    assert_int_equal(rollout.failed_count, 2);
-    assert_int_equal(rollout.unrun_count, 2);
-    assert_int_equal(rollout.unrun, LEDGER_SKIPPED);
+    assert_int_equal(rollout.tasks.open_count, 1);
+    assert_int_equal(rollout.tasks.ok_count, 1);
+    assert_int_equal(rollout.tasks.failed_count, 2);
+    assert_int_equal(rollout.tasks.unrun_count, 2);
+    assert_int_equal(rollout.tasks.unrun, LEDGER_MISSED);
     assert_int_equal(rollout.started_ms, DUE_MS + 100);
     assert_int_equal(rollout.ended_ms, DUE_MS + 410); // tasks that never ran do not extend the end time
     attempts_deinit(&known);
@@ -75,12 +75,12 @@ static void canaries_go_first_and_may_not_fail(void **state)
     (void)state;
     const struct spread parts = {
         .kind = SPREAD_ROLLING, .canary_count = 2, .batch_percent = 25, .failed_percent = 10};
-    assert_int_equal(rollout_batch_count(&(struct rollout){.ok_count = 1}, &parts, 20), 1);
-    assert_int_equal(rollout_batch_count(&(struct rollout){.ok_count = 2}, &parts, 20), 5);
-    assert_int_equal(rollout_batch_count(&(struct rollout){.ok_count = 2}, &parts, 3), 1);
-    assert_true(rollout_must_stop(&(struct rollout){.ok_count = 1, .fresh_count = 1}, &parts, 20));
-    assert_false(rollout_must_stop(&(struct rollout){.ok_count = 2, .fresh_count = 2}, &parts, 20));
-    assert_true(rollout_must_stop(&(struct rollout){.ok_count = 2, .fresh_count = 3}, &parts, 20));
+    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 1}, &parts, 20), 1);
+    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 2}, &parts, 20), 5);
+    assert_int_equal(rollout_batch_count(&(struct rollout){.tasks.ok_count = 2}, &parts, 3), 1);
+    assert_true(rollout_must_stop(&(struct rollout){.tasks.ok_count = 1, .fresh_count = 1}, &parts, 20));
+    assert_false(rollout_must_stop(&(struct rollout){.tasks.ok_count = 2, .fresh_count = 2}, &parts, 20));
+    assert_true(rollout_must_stop(&(struct rollout){.tasks.ok_count = 2, .fresh_count = 3}, &parts, 20));
 }
 
 int main(void)

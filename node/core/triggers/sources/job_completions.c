@@ -15,8 +15,8 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/retry_backoff.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
 
@@ -165,14 +165,17 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     store->size += item->envelope.size;
 }
 
-// Returns true if the upstream result is final, and false if it is a failure that will be retried. The result
-// of a run with several tasks is always final, because only the individual tasks are retried.
+// Returns true if the upstream result is final, and false if it is a failure that will be retried.
 static bool is_final(const struct trigger_sources *sources, const struct completions_item *item)
 {
     const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
-    const struct definition *definition = job ? jobs_definition(sources->jobs, job) : NULL;
-    return !item->attempt || item->result.status == LEDGER_OK || !definition || definition->fanout.kind ||
-           !retry_is_wanted(definition, item->attempt, item->result.status, item->result.ended_ms);
+    if (!item->attempt || item->result.status == LEDGER_OK || !job)
+        return true;
+    return run_result_is_final(jobs_definition(sources->jobs, job),
+                               &(struct ledger_result){.occurrence = item->occurrence,
+                                                       .attempt = item->attempt,
+                                                       .status = item->result.status,
+                                                       .ended_ms = item->result.ended_ms});
 }
 
 // When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on

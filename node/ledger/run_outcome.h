@@ -1,0 +1,54 @@
+// run_outcome.h - decides whether a run has ended, and how.
+//
+//   attempts --> task --> run
+//
+// A run is one firing of one trigger. It has one task, or one per node or shard, and a task has attempts.
+// Every command, metric, alert and dependency gets its answer from run_outcome_add(), whether the records
+// come from the attempt table or from a history query. The order in which tasks are added does not matter.
+#ifndef NODE_LEDGER_RUN_OUTCOME_H
+#define NODE_LEDGER_RUN_OUTCOME_H
+
+#include "proto/reason/reason.h"
+#include "proto/record/ledger_records.h"
+
+struct attempts_row;
+struct definition;
+struct history_item;
+
+struct run_task {
+    enum ledger_status status; // the final outcome, or LEDGER_OPEN while the task waits, runs or is retried
+    bool is_retrying;          // an attempt has failed and another follows
+    bool is_offline;           // the task is bound to a node that is offline; ignored once the task has ended
+};
+
+struct run_outcome { // a zeroed struct is a run without tasks
+    // LEDGER_OPEN while a task can still make progress. Otherwise LEDGER_OK only if every task is ok, else
+    // LEDGER_FAILED if any failed, else why they did not run. A run with a single task has that task's
+    // outcome. An offline task counts as missed, so the outcome may still rise when its node returns.
+    enum ledger_status status;
+    uint32_t count; // all tasks: the sum of the next five fields
+    uint32_t ok_count;
+    uint32_t failed_count; // includes timed-out, lost and denied tasks
+    uint32_t unrun_count;  // missed, skipped, blocked or cancelled
+    uint32_t open_count;   // waiting, running or awaiting a retry
+    uint32_t offline_count;
+    uint32_t retrying_count;  // open tasks that await a retry or run one
+    enum ledger_status unrun; // the most serious status among the tasks that did not run
+};
+
+// Returns true if no further attempt follows this result. `definition` is NULL if the job is unknown.
+bool run_result_is_final(const struct definition *definition, const struct ledger_result *result);
+// Fold the attempts of one task. `definition` is NULL if the job is unknown.
+struct run_task run_task_of_attempts(const struct definition *definition, const struct attempts_row *row);
+// A retry that no node has claimed by wall time `now_ms`, long after it was due, is not expected any more.
+struct run_task run_task_of_history(const struct definition *definition, const struct history_item *row,
+                                    int64_t now_ms);
+// Returns true if a task with this status counts as failed, rather than as ok or as not run.
+bool run_task_has_failed(enum ledger_status status);
+
+// Folds one more task into the run.
+void run_outcome_add(struct run_outcome *run, struct run_task task);
+// Describes the counts: "1 of 4 nodes failed", "3 ok, 1 offline". `unit` is "nodes", "shards" or "tasks".
+struct reason run_outcome_explain(const struct run_outcome *run, const char *unit);
+
+#endif
