@@ -158,6 +158,15 @@ bool import_result_set_variable(struct import_result_job *job, const char *name,
     return true;
 }
 
+const char *import_result_explain_variable(const struct import_result_job *job, const char *name)
+{
+    return arena_text_format(
+        job->arena,
+        "the command would run without the variable %.100s, which a job cannot set; rename "
+        "or remove the variable and import again",
+        name);
+}
+
 const char *import_result_find_variable(const struct import_result_job *job, const char *name)
 {
     size_t at = variable_index(&job->definition, name);

@@ -83,6 +83,8 @@ void import_result_set_shell(struct import_result_job *job, const char *shell, c
 void import_result_set_condition(struct import_result_job *job, enum conditions_kind kind, const char *text);
 // Sets an environment variable of the job. Returns false if jobs may not set this variable.
 bool import_result_set_variable(struct import_result_job *job, const char *name, const char *value);
+// Returns the error message for a job that is refused because it would run without this variable.
+const char *import_result_explain_variable(const struct import_result_job *job, const char *name);
 const char *import_result_find_variable(const struct import_result_job *job, const char *name);
 
 // Parses a size such as "512" or "64M", where K, M, G and T are powers of `base`. Returns false if it is

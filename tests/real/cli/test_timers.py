@@ -72,7 +72,7 @@ class Systemd(Imports):
         self.write("lib/dump-db@srv-x.service.d/2.conf",
                    f"[Unit]\nConditionUser=\n[Service]\nExecStart=\nExecStart={SHOW} %i %f $A $B\n")
         self.timer("unmet", "ExecStart=/bin/true\n[Unit]\nConditionPathExists=|!/usr\nConditionPathExistsGlob=|/none/*")
-        text = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL).stdout
+        text = self.node.run("import", "systemd", "--direct", status=fleet.DONE if ME == "root" else fleet.PARTIAL).stdout
         self.assertNotIn("not for all", text)
         self.node.start()
         self.node.run("apply", "-", stdin=text)
@@ -81,6 +81,18 @@ class Systemd(Imports):
         self.assertEqual(self.output("one.timer.dump-db-srv-x"), "[srv-x][/srv/x][prefix][file]")
         self.node.run("run", "one.timer.unmet", "--wait", status=None)
         self.assertEqual([run["outcome"] for run in self.node.runs("one.timer.unmet")], ["skipped"])
+
+    def test_environment_files_are_read_by_the_rules_of_systemd(self):
+        self.write("a b/1.env", "A=--keep 7  \r\n; A=no\n#A='\n B = $HOME `id` it's #1\nexport A=no\nexit 1\nF=first\n")
+        self.write("a b/2.env", "C='x\n\\y' \"\\$\\n\\\"\"z\nD=one\\\n two\\ \nE=\nF=last")
+        self.timer("env", f"EnvironmentFile=-/none\nEnvironmentFile={self.fleet.path('a b')}/*.env\n"
+                   f"ExecStart={SHOW} $A ${{A}} ${{B}} ${{C}} ${{D}} ${{E}} ${{F}}")
+        self.timer("missing", "EnvironmentFile=/none\nExecStart=true")
+        self.node.start()
+        self.node.run("apply", "-", stdin=self.node.run("import", "systemd", "--direct", status=None).stdout)
+        self.assertEqual(self.output("one.timer.env"),
+                         "[--keep][7][--keep 7][$HOME `id` it's #1][x\n\\y$\\n\"z][one two ][][last]")
+        self.output("one.timer.missing", fleet.FAILED)
 
     def test_times_and_limits_become_keys(self):
         self.timer(
@@ -191,7 +203,7 @@ items:
             - image: busybox
               command: [printf, "[%s]"]
               args: ["$(B)", "$$(B)", "$(NONE)"]
-              env: [{name: A, value: a}, {name: B, value: "$(A) b"}, {name: KEY, valueFrom: {secretKeyRef: {name: s}}}]
+              env: [{name: A, value: a}, {name: B, value: "$(A) b"}]
               resources: {limits: {cpu: 500m}}
 ---
 {"kind": "CronJob", "spec": {"schedule": "@daily",
@@ -217,16 +229,38 @@ class Others(Imports):
 
     def test_cronjob_command_is_imported(self):
         answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
-        self.assert_contains(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
+        self.assert_contains(answer.stdout, 'cron: "0 3 1,3,5,7,9,11,13,15,17,19,21,23,25,27,29,31 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
                          "cpu_limit: 0.5", "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox",
-                         "line 18: volumes", "line 23: the variable KEY", "no `command` is set", "it is suspended")
-        self.assert_contains(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
+                         "line 18: volumes", "no `command` is set", "it is suspended")
+        self.assert_contains(answer.stderr, "1 job, 4 not carried over", "kubectl -n shop patch cronjob report")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)
         self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")
         doubling = CRONJOBS.replace("{name: B,", '{name: A, value: "$(A)$(A)"}, ' * 60 + "{name: B,")
         self.assertIn("not a valid job",
                       self.node.run("import", "kubernetes", "-", "--user", ME, stdin=doubling, status=fleet.PARTIAL).stdout)
+
+    def test_a_job_that_would_lack_a_variable_is_refused(self):
+        self.timer("state", "StateDirectory=a\nExecStart=sh -c 'rm -r $$STATE_DIRECTORY/tmp'")
+        self.timer("reserved", "Environment=KATYDID_A=1\nExecStart=true")
+        sources = [
+            (["kubernetes", "-", "--user", ME], CRONJOBS.replace("value: a", "valueFrom: {secretKeyRef: {name: s}}"),
+             "line 23: the variable A"),
+            (["kubernetes", "-", "--user", ME], CRONJOBS.replace("env:", "envFrom:"), "`envFrom`"),
+            (["systemd", "--direct", "state"], "", "the variable STATE_DIRECTORY"),
+            (["systemd", "--direct", "reserved"], "", "Environment=KATYDID_A=1"),
+            (["crontab", "-", "--user", ME], "KATYDID_A=1\n@daily true\n", "without the variable KATYDID_A"),
+            (["anacron", self.write("anacrontab", "KATYDID_A=1\n1 5 day true\n"), "--user", ME], "",
+             "without the variable KATYDID_A"),
+        ]
+        for arguments, text, reason in sources:
+            self.assert_contains(self.node.run("import", *arguments, stdin=text, status=fleet.PARTIAL).stdout, "jobs: {}", reason)
+
+    def test_a_copy_of_a_crontab_without_a_final_newline_gets_a_warning(self):
+        for ending, is_ignored in ("", True), ("\nA=b", True), ("\n", False), ("\n# end", False), ("\n ", False):
+            path = self.write("copy", f"0 3 * * * {ME} true{ending}")
+            answer = self.node.run("import", "crontab", path, "--user-field", "--dialect", "debian")
+            self.assertEqual("ignores the whole file" in answer.stderr, is_ignored, ending)
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ struct parser {
     const char *user;
     struct import_result_job common; // template job that collects the environment variables set so far
     const char *shell, *hours;
+    const char *lost_variable; // a variable that could not be set, or NULL
     uint64_t start_minute, random_minutes;
 };
 
@@ -52,8 +53,10 @@ static const char *read_setting(struct parser *parser, const char *name, const c
                    : "expected a number of minutes, up to one day";
     if (strcmp(name, "SHELL") == 0)
         parser->shell = value;
-    if (!import_result_set_variable(&parser->common, name, value))
+    if (!import_result_set_variable(&parser->common, name, value)) {
+        parser->lost_variable = name;
         return "this variable cannot be set for a job";
+    }
     if (strcmp(name, "MAILTO") == 0 && !arena_text_is_among(word, "root \"\"") && *word)
         return "output is stored, not mailed (`katydid logs`); use `katydid notify add` for failure alerts";
     return NULL;
@@ -143,6 +146,8 @@ static void import_job(const struct parser *parser, struct import_result_job *jo
     uint64_t minutes = 0;
     if (!*line || strchr(name, '/') || !arena_text_number(delay, INT32_MAX, &minutes))
         why = "expected a period, a delay in minutes, a name and a command; anacron also ignores this line";
+    if (!why && parser->lost_variable)
+        why = import_result_explain_variable(job, parser->lost_variable);
     if (!why)
         why = set_time(job, period, (int)((parser->start_minute + minutes) % DAY_MINUTES),
                        last_day(parser, name));

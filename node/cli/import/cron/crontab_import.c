@@ -232,8 +232,7 @@ static const struct crontab_item *find_fatal(const struct crontab_job_source *so
             return item;
     }
     *ret_why = "the final newline is missing";
-    bool is_fatal =
-        crontab->lacks_newline && source->is_installed && source->dialect->kind == CRONTAB_DIALECT_DEBIAN;
+    bool is_fatal = crontab->lacks_newline && source->dialect->kind == CRONTAB_DIALECT_DEBIAN;
     return is_fatal ? &crontab->items[crontab->count - 1] : NULL;
 }
 

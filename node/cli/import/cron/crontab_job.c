@@ -108,12 +108,17 @@ bool crontab_job_loses_limits(const struct crontab_dialect *dialect)
     return result;
 }
 
+// Returns true if the cron daemon overrides the variable with the name of the job's user.
+static bool is_user_variable(const struct crontab_dialect *dialect, const char *name)
+{
+    bool sets_user = dialect->kind == CRONTAB_DIALECT_CRONIE || dialect->kind == CRONTAB_DIALECT_BSD;
+    return (strcmp(name, "LOGNAME") == 0 && dialect->path) || (strcmp(name, "USER") == 0 && sets_user);
+}
+
 const char *crontab_job_check_setting(const struct crontab_dialect *dialect,
                                       const struct crontab_setting *setting)
 {
-    bool sets_user = dialect->kind == CRONTAB_DIALECT_CRONIE || dialect->kind == CRONTAB_DIALECT_BSD;
-    if ((strcmp(setting->name, "LOGNAME") == 0 && dialect->path) ||
-        (strcmp(setting->name, "USER") == 0 && sets_user))
+    if (is_user_variable(dialect, setting->name))
         return "both cron and katydid set this variable to the job's user";
     if (!job_value_is_variable(setting->name))
         return "a variable name may contain letters, digits, `_` and `.`, and cannot start with a digit";
@@ -245,6 +250,10 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
                                  definition->user);
     if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
         return arena_text_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
+    for (const struct crontab_setting *setting = item->settings; setting; setting = setting->previous)
+        if (crontab_job_check_setting(source->dialect, setting) &&
+            !is_user_variable(source->dialect, setting->name))
+            return import_result_explain_variable(job, setting->name);
     definition->name[0] = 'x'; // placeholder, because the size check below needs a valid job name
     definition->zone = zone_name && *zone_name ? zone_name : definition->zone;
     definition->directory = home && *home == '/' ? home : NULL;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/calendar/shorthand.h"
+#include "node/cli/import/kubernetes/cronjob_schedule.h"
 #include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
@@ -66,42 +66,9 @@ static uint64_t span_ms_of(struct import_result_job *job, const struct job_file_
 
 // ---- schedule ----
 
-// Rewrites steps in a cron day field as explicit ranges, such as `*/2` as `1-31/2`. This preserves two rules
-// of Kubernetes: `*/N` counts as a restriction rather than as "any day", and weekdays end at 6, not 7.
-static const char *convert_days(struct arena *arena, const char *field, const char *all, const char *end)
-{
-    struct buffer out = {0};
-    while (*field) {
-        const char *item = arena_text_trim(arena, field, strcspn(field, ",")), *step = strchr(item, '/');
-        field += strcspn(field, ",");
-        if (step && strchr("*?", *item))
-            item = strcmp(step, "/1") == 0 ? "*" : arena_text_format(arena, "%s%s", all, step);
-        else if (step && !strchr(item, '-'))
-            item = arena_text_format(arena, "%.*s%s%s", (int)(step - item), item, end, step);
-        buffer_add_text(&out, item);
-        buffer_add_text(&out, *field ? "," : "");
-        field += *field == ',';
-    }
-    return arena_text_from_buffer(arena, &out);
-}
-
-// Converts a Kubernetes cron expression to katydid's syntax. Returns NULL unless it has five fields.
-static const char *convert_expression(struct arena *arena, const char *text)
-{
-    const char *fields[5];
-    for (size_t i = 0; i < COUNT_OF(fields); i++)
-        fields[i] = arena_text_next_word(arena, &text);
-    if (*text || !*fields[4])
-        return NULL;
-    return arena_text_format(arena, "%s %s %s %s %s", fields[0], fields[1],
-                             convert_days(arena, fields[2], "1-31", ""), fields[3],
-                             convert_days(arena, fields[4], "0-6", "-6"));
-}
-
 static const char *set_schedule(struct import_result_job *job, const struct job_file_node *spec)
 {
-    struct definition_trigger trigger = {.kind = DEFINITION_EVERY};
-    struct trigger_error error;
+    struct definition_trigger trigger = {0};
     const char *text = text_of(spec, "schedule", "");
     job->definition.zone = text_of(spec, "timeZone", job->machine->zone);
     if (text_starts_with(text, "TZ=") || text_starts_with(text, "CRON_TZ=")) {
@@ -109,13 +76,9 @@ static const char *set_schedule(struct import_result_job *job, const struct job_
         job->definition.zone = arena_text_trim(job->arena, text, strcspn(text, " "));
         text += strcspn(text, " ");
     }
-    text = arena_text_trim(job->arena, text, strlen(text));
-    if (shorthand_read(text, &trigger.period_ms, &error) == SHORTHAND_EVERY)
-        return import_result_add_trigger(job, trigger);
-    trigger = (struct definition_trigger){
-        .kind = DEFINITION_CRON, .expression = *text == '@' ? text : convert_expression(job->arena, text)};
-    return trigger.expression ? import_result_add_trigger(job, trigger)
-                              : "the schedule must have five fields";
+    const char *why =
+        cronjob_schedule_convert(job->arena, arena_text_trim(job->arena, text, strlen(text)), &trigger);
+    return why ? why : import_result_add_trigger(job, trigger);
 }
 
 static void set_policies(struct import_result_job *job, const struct job_file_node *spec,
@@ -164,15 +127,27 @@ static const char *expand(struct import_result_job *job, const char *text)
     return arena_text_from_buffer(job->arena, &out);
 }
 
-static void set_variables(struct import_result_job *job, const struct job_file_node *list)
+// Returns NULL, or an error message if the job would lack a variable. Any program may read its environment,
+// so it does not matter whether the command line mentions the variable.
+static const char *set_variables(struct import_result_job *job, const struct job_file_node *container)
 {
+    const struct job_file_node *list = job_file_find(container, "env");
+    if (count_of(job_file_find(container, "envFrom")))
+        return "`envFrom` takes variables from the cluster; list them under `env` with a `value` and import "
+               "again";
     for (size_t i = 0; i < count_of(list); i++) {
-        const struct job_file_node *item = list->items[i];
+        const struct job_file_node *item = list->items[i], *source = job_file_find(item, "valueFrom");
         const char *name = text_of(item, "name", "");
-        if (job_file_find(item, "valueFrom") ||
-            !import_result_set_variable(job, name, expand(job, text_of(item, "value", ""))))
-            import_result_note_dropped(job, "line %zu: the variable %s", item->place.line, name);
+        if (source && source->kind == JOB_FILE_MAP && source->count)
+            return arena_text_format(
+                job->arena,
+                "line %zu: the variable %s comes from the cluster; replace `valueFrom` with "
+                "`value`, or remove the variable, and import again",
+                item->place.line, name);
+        if (!import_result_set_variable(job, name, expand(job, text_of(item, "value", ""))))
+            return import_result_explain_variable(job, name);
     }
+    return NULL;
 }
 
 static const char *set_command(struct import_result_job *job, const struct job_file_node *container)
@@ -219,9 +194,8 @@ static const char *set_pod(struct import_result_job *job, const struct job_file_
     if (count_of(containers) != 1 || count_of(job_file_find(pod, "initContainers")))
         return "the pod must have exactly one container, because a job has one command";
     const struct job_file_node *container = containers->items[0];
-    set_variables(job, job_file_find(container, "env"));
-    const char *why = set_command(job, container);
-    if (why)
+    const char *why = set_variables(job, container);
+    if (why || (why = set_command(job, container)))
         return why;
     import_result_note_dropped(job, "the image %s: the command runs directly on the host and sees its files",
                                text_of(container, "image", "(none)"));

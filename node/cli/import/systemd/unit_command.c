@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/import/systemd/environment_file.h"
 #include "node/cli/import/systemd/unit_value.h"
 #include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
@@ -33,6 +34,41 @@ struct script {
 };
 
 // ---- variables ----
+
+// Returns true if systemd would set the variable for this service, which a job cannot.
+static bool is_set_by_systemd(struct unit_file *service, const char *name)
+{
+    static const char *const SOURCES[][2] = {
+        {"RUNTIME_DIRECTORY", "RuntimeDirectory"},
+        {"STATE_DIRECTORY", "StateDirectory"},
+        {"CACHE_DIRECTORY", "CacheDirectory"},
+        {"LOGS_DIRECTORY", "LogsDirectory"},
+        {"CONFIGURATION_DIRECTORY", "ConfigurationDirectory"},
+    };
+    for (const struct unit_file_setting *setting = service->settings; setting; setting = setting->next) {
+        for (size_t i = 0; i < COUNT_OF(SOURCES); i++)
+            if (strcmp(name, SOURCES[i][0]) == 0 && strcmp(setting->key, SOURCES[i][1]) == 0)
+                return true;
+        if ((strcmp(name, "CREDENTIALS_DIRECTORY") == 0 && strstr(setting->key, "Credential")) ||
+            (strcmp(setting->key, "PassEnvironment") == 0 && arena_text_is_among(name, setting->value)))
+            return true;
+    }
+    return false;
+}
+
+// Returns an error message if `word` refers to a variable that the job would lack, or else NULL. The word may
+// be a script for a shell, so every `$NAME` in it counts.
+static const char *check_variables(const struct script *script, const char *word)
+{
+    while ((word = strchr(word, '$'))) {
+        word += 1 + (word[1] == '{');
+        const char *name = arena_text_trim(script->arena, word, strspn(word, NAME_LETTERS));
+        if (*name && is_set_by_systemd(script->service, name) &&
+            !import_result_find_variable(script->job, name))
+            return arena_text_format(script->arena, "only systemd can set the variable %s", name);
+    }
+    return NULL;
+}
 
 static const char *find_variable(const struct script *script, const char *name)
 {
@@ -64,6 +100,9 @@ static void add_split(const struct script *script, struct line *line, const char
     const char *value = find_variable(script, name), *word;
     if (!value)
         add_word(line, NULL, arena_text_format(script->arena, "$%s", name));
+    if (script->has_files)
+        import_result_note(script->job, "$%s is split at every blank, even between quotes in its value",
+                           name);
     while (value && unit_value_word(script->arena, &value, &word) != UNIT_VALUE_END)
         add_word(line, word, arena_text_quote(script->arena, word));
 }
@@ -138,7 +177,7 @@ static void read_line(const struct script *script, struct line *line, const char
         else if (index == 1 && strchr(line->prefixes, '@'))
             import_result_note_dropped(
                 script->job, "%s=@: the program gets its own path as argv[0] instead of %s", line->key, word);
-        else
+        else if (!(line->problem = check_variables(script, word)))
             add_argument(script, line, word);
     }
 }
@@ -192,23 +231,6 @@ static void add_line(const struct script *script, const struct line *line, const
     buffer_add_text(out, "\n");
 }
 
-static void add_file(const struct script *script, const char *value, struct buffer *out)
-{
-    const char *path = unit_file_expand(script->service, value + (*value == '-'));
-    if (!path || *path != '/' || strpbrk(path, "*?[")) {
-        import_result_note_dropped(script->job, "EnvironmentFile=%s", value);
-        return;
-    }
-    import_result_note_dropped(
-        script->job,
-        "EnvironmentFile=%s is read by the shell, as user %s: quote values that contain spaces or $", value,
-        script->job->definition.user);
-    path = arena_text_quote(script->arena, path);
-    if (*value == '-')
-        buffer_add_format(out, "[ ! -e %s ] || ", path);
-    buffer_add_format(out, "{ set -a; . %s; set +a; }\n", path);
-}
-
 // Switches the job to root if any line requires root privileges. Returns the original user, who runs the
 // other lines, or NULL if no switch is needed.
 static const char *switch_to_root(const struct script *script)
@@ -233,32 +255,31 @@ static const char *switch_to_root(const struct script *script)
     return user;
 }
 
+// Sets the job's command to a shell script. Returns NULL, or an error message.
 static const char *write_shell(const struct script *script, const char *first)
 {
     struct buffer out = {0};
     const char *user = switch_to_root(script);
     buffer_add_text(&out, "set -ef\n");
     buffer_add_text(&out, first ? first : "");
-    for (struct unit_file_setting *file = NULL;
-         (file = unit_file_next(script->service, "EnvironmentFile", file));)
-        add_file(script, file->value, &out);
+    const char *why = environment_file_add_readers(script->job, script->service, &out);
     for (size_t i = 0; i < script->count; i++)
         add_line(script, &script->lines[i], user, &out);
-    return arena_text_from_buffer(script->arena, &out);
+    script->job->definition.shell = arena_text_from_buffer(script->arena, &out);
+    return why;
 }
 
-static void write_command(const struct script *script, const char *first)
+static const char *write_command(const struct script *script, const char *first)
 {
     struct definition *definition = &script->job->definition;
     const struct line *line = script->lines;
-    if (first || script->has_files || script->count > 1 || line->is_late || strpbrk(line->prefixes, "-+!")) {
-        definition->shell = write_shell(script, first);
-        return;
-    }
+    if (first || script->has_files || script->count > 1 || line->is_late || strpbrk(line->prefixes, "-+!"))
+        return write_shell(script, first);
     const char **argv = arena_alloc(script->arena, line->count, sizeof *argv);
     memcpy(argv, line->words, line->count * sizeof *argv);
     definition->argv = argv;
     definition->argument_count = line->count;
+    return NULL;
 }
 
 const char *unit_command_set(struct import_result_job *job, struct unit_file *service, const char *first)
@@ -274,7 +295,7 @@ const char *unit_command_set(struct import_result_job *job, struct unit_file *se
     for (size_t i = 0; i < COUNT_OF(KEYS) && !why; i++)
         why = read_lines(&script, KEYS[i]);
     if (!why)
-        write_command(&script, first);
+        why = write_command(&script, first);
     for (size_t i = 0; i < script.count; i++)
         buffer_deinit(&script.lines[i].shell);
     free(script.lines);

@@ -3,8 +3,7 @@
 // A single plain line becomes an argument list. Several lines, or lines that need run-time variables, become
 // a shell script that stops at the first failure. The script keeps systemd's rules: no globbing, a lone
 // `$NAME` is split into words, and `${NAME}` is not. Variables from Environment= are substituted at import.
-// An EnvironmentFile= is read at run time and never copied, because it often holds secrets and every node can
-// read a definition. Source: systemd.service(5), "Command lines".
+// An EnvironmentFile= is read at run time (environment_file.h). Source: systemd.service(5), "Command lines".
 #ifndef NODE_CLI_IMPORT_SYSTEMD_UNIT_COMMAND_H
 #define NODE_CLI_IMPORT_SYSTEMD_UNIT_COMMAND_H
 

@@ -154,18 +154,23 @@ static void set_values(struct import_result_job *job, struct unit_file *service,
 
 // ---- list settings ----
 
-static void set_environment(struct import_result_job *job, struct unit_file *service)
+// Returns NULL, or an error message if the job would lack a variable that the service has.
+static const char *set_environment(struct import_result_job *job, struct unit_file *service)
 {
     for (struct unit_file_setting *setting = NULL;
          (setting = unit_file_next(service, "Environment", setting));) {
         const char *text = setting->value, *word;
         while (unit_value_word(job->arena, &text, &word) == 0) {
             const char *pair = unit_file_expand(service, word), *equals = pair ? strchr(pair, '=') : NULL;
-            if (!equals || !import_result_set_variable(
-                               job, arena_text_trim(job->arena, pair, (size_t)(equals - pair)), equals + 1))
-                import_result_note_dropped(job, "Environment=%s", word);
+            if (pair && (!equals || equals == pair))
+                import_result_note(job, "systemd ignores Environment=%s, which is not an assignment", word);
+            else if (!pair ||
+                     !import_result_set_variable(
+                         job, arena_text_trim(job->arena, pair, (size_t)(equals - pair)), equals + 1))
+                return arena_text_format(job->arena, "a job cannot set Environment=%s", word);
         }
     }
+    return NULL;
 }
 
 // Returns the exit code for a number or a sysexits name, or -1 for anything else, such as a signal name.
@@ -328,7 +333,8 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
     definition->directory = service->manager->user ? NULL : "/";
     definition->grace_ms = STOP_MS_DEFAULT;
     set_values(job, service, is_oneshot(service));
-    set_environment(job, service);
+    if ((why = set_environment(job, service)))
+        return why;
     unit_condition_add(job, service);
     if (!is_oneshot(service) && unit_file_find(service, "ExecStartPost"))
         import_result_note_dropped(job, "ExecStartPost= runs after the command has ended, not alongside it");
