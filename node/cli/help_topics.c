@@ -121,7 +121,8 @@ const struct help_topic help_topics[] = {
      "If no node could start a scheduled run, the last missed due time is run late, but only "
      "within the catch-up window. By default the window is the interval of the schedule, at most "
      "1h. Older due times are recorded as missed. For example, --catch-up last:12h widens the "
-     "window, all:12h runs every due time in it, and none turns catching up off.\n",
+     "window, and none turns catching up off. --catch-up all runs every missed due time, at most 256, "
+     "and its default window is 30d.\n",
      TRIGGERS},
     {"dependencies", "running jobs after other jobs",
      "A job with --after JOB (or --depends-on JOB) runs each time that upstream job succeeds. "

@@ -96,6 +96,7 @@
     ROW(BUSY_RUNNING, BUSY, "busy: the previous run had not finished") \
     ROW(REPLACED, OTHER, "replaced by a later run while queued") \
     ROW(NO_NODE, NO_NODE, "no node was available to start it") \
+    ROW(DUE_BEFORE_RESTORE, OTHER, "due between the backup and the restore, so the lost fleet may have run it") \
     ROW(NO_NODE_BEFORE_DEADLINE, NO_NODE, "no node was available to start it before its deadline") \
     ROW(NO_NODE_BEFORE_DELETION, NO_NODE, "no node was available to start it before the job was deleted") \
     ROW(NO_NODE_BEFORE_CHANGE, NO_NODE, "no node was available to start it before the schedule was changed") \

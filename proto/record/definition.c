@@ -290,6 +290,17 @@ uint32_t definition_parallel_count(const struct definition *definition)
     return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
 }
 
+int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms)
+{
+    if (definition->catch_up == DEFINITION_CATCH_UP_NONE)
+        return 0;
+    if (definition->catch_up_within_ms)
+        return (int64_t)definition->catch_up_within_ms;
+    return definition->catch_up == DEFINITION_CATCH_UP_ALL
+               ? DEFINITION_CATCH_UP_ALL_MS_DEFAULT
+               : MIN_OF(period_ms, DEFINITION_CATCH_UP_MS_DEFAULT);
+}
+
 bool definition_allows_name(const struct definition *definition, const char *node)
 {
     for (size_t i = 0; i < definition->not_node_count; i++)

@@ -63,11 +63,15 @@ const char *definition_file_change_text(enum definition_file_change change);
 
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
 // Value that stands for `time_limit: none`; it is ten years
-#define DEFINITION_TIME_LIMIT_MS_NONE LIMIT_PERIOD_MS_MAX
-#define DEFINITION_GRACE_MS_DEFAULT   10000LL
-#define DEFINITION_KEEP_MS_DEFAULT    (30LL * 24 * 3600 * 1000)
-#define DEFINITION_KEEP_RUNS_DEFAULT  10000 // a week of a job that runs every minute
-#define DEFINITION_PRIORITY_DEFAULT   50
+#define DEFINITION_TIME_LIMIT_MS_NONE  LIMIT_PERIOD_MS_MAX
+#define DEFINITION_GRACE_MS_DEFAULT    10000LL
+#define DEFINITION_KEEP_MS_DEFAULT     (30LL * 24 * 3600 * 1000)
+#define DEFINITION_KEEP_RUNS_DEFAULT   10000 // a week of a job that runs every minute
+#define DEFINITION_CATCH_UP_MS_DEFAULT (3600LL * 1000)
+// Catch-up window of `catch_up: all` without a duration: as far back as history is kept by default
+#define DEFINITION_CATCH_UP_ALL_MS_DEFAULT DEFINITION_KEEP_MS_DEFAULT
+#define DEFINITION_CATCH_UP_COUNT_MAX      256 // number of missed due times that `catch_up: all` runs
+#define DEFINITION_PRIORITY_DEFAULT        50
 // Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
 // start a run that has waited a day.
 #define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
@@ -219,6 +223,9 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 const char *definition_find_unmet_need(const struct definition *definition);
 // Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);
+// Returns the catch-up window: how late a due time may still run, or 0 if the job never catches up.
+// `period_ms` is the interval of the schedule, or INT64_MAX for a trigger that has none.
+int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms);
 
 // Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
 bool definition_allows_name(const struct definition *definition, const char *node);

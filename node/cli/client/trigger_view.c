@@ -171,6 +171,27 @@ static void add_blackout(struct phrase *phrase, const struct definition *definit
     phrase_add(phrase, " from %s", text_starts_with(starts, "at ") ? starts + 3 : starts);
 }
 
+void trigger_view_catch_up(const struct definition *definition, int64_t period_ms, char *out)
+{
+    struct phrase phrase;
+    phrase_init(&phrase, out, EXPLAIN_TEXT_SIZE);
+    if (!period_ms)
+        return;
+    const int64_t window_ms = definition_catch_up_ms(definition, period_ms);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].expires_ms && due_count_calendars(definition) == 1) {
+            add_duration(&phrase, "a missed run is caught up within ", definition->triggers[i].expires_ms);
+            return;
+        }
+    if (!window_ms)
+        phrase_add(&phrase, "missed runs are not caught up");
+    else if (definition->catch_up == DEFINITION_CATCH_UP_ALL)
+        phrase_add(&phrase, "up to %d missed runs are caught up", DEFINITION_CATCH_UP_COUNT_MAX);
+    else
+        phrase_add(&phrase, "the last missed run is caught up");
+    add_duration(&phrase, " within ", (uint64_t)window_ms);
+}
+
 void trigger_view_modifiers(const struct definition *definition, char *out)
 {
     struct phrase phrase;

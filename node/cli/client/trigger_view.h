@@ -13,5 +13,8 @@ void trigger_view_explain(const struct definition *definition, size_t trigger, c
 // Describes the job's time bounds, jitter and blackouts, like "only the first 12 due times". Writes "" if the
 // job has none.
 void trigger_view_modifiers(const struct definition *definition, char *out);
+// Describes which missed runs are caught up, and the catch-up window. `period_ms` is the result of
+// preview_period_ms(); if it is 0, the text is empty. `out` has EXPLAIN_TEXT_SIZE bytes.
+void trigger_view_catch_up(const struct definition *definition, int64_t period_ms, char *out);
 
 #endif

@@ -76,6 +76,14 @@ void preview_close(struct preview *preview)
     *preview = (struct preview){0};
 }
 
+int64_t preview_period_ms(const struct preview *preview, int64_t at_ms)
+{
+    int64_t period_ms = preview->due_count ? INT64_MAX : 0;
+    for (size_t i = 0; i < preview->due_count; i++)
+        period_ms = MIN_OF(period_ms, due_period_ms(preview->dues[i], at_ms));
+    return period_ms;
+}
+
 bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms)
 {
     bool is_found = false;

@@ -39,6 +39,8 @@ void preview_close(struct preview *preview);
 
 // Finds the earliest due time of any trigger after after_ms. Returns false if there is none.
 bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms);
+// Returns the shortest interval of the triggers around `at_ms`, or 0 if none of them has due times.
+int64_t preview_period_ms(const struct preview *preview, int64_t at_ms);
 // Returns the end of the blackout that contains at_ms, following up to 1,000 adjoining blackouts. Returns 0
 // if at_ms is not in a blackout.
 int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms);

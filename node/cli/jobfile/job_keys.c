@@ -216,11 +216,13 @@ const struct job_key job_keys[] = {
      OPTION("max-clock-error", "DUR", "run only on nodes whose clock error is known to be at most this")},
     {"catch_up", "run", JOB(WORD, catch_up, DEFINITION_CATCH_UP_ALL),
      OPTION("catch-up", "last|none|all[:DUR]", "which missed due times to run after an outage: the last one, "
-            "none or all (up to 256); a suffix like :12h sets the catch-up window", .default_text = "last"),
+            "none or all (up to 256); a suffix like :12h sets the catch-up window, by default 30d for all and "
+            "otherwise the interval of the schedule, at most 1h", .default_text = "last"),
      JOB_KEY_SHORT | JOB_KEY_REPLACES},
     {"catch_up", "within", JOB(SPAN, catch_up_within_ms, ANY_SPAN),
      NO_OPTION("the catch-up window: older due times are not run but recorded as missed",
-               .default_text = "the interval of the schedule, at most 1h"), .separator = ":"},
+               .default_text = "30d for `all`, otherwise the interval of the schedule, at most 1h"),
+     .separator = ":"},
     {"catch_up", "spread", JOB(SPAN, catch_up_spread_ms, ANY_SPAN),
      OPTION("catch-up-spread", "DUR",
             "delay catch-up runs by up to this long, so that they do not all start at the same time")},

@@ -7,7 +7,6 @@
 
 #include "crdt/event_set.h"
 #include "node/core/job/jobs.h"
-#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -24,7 +23,8 @@ static bool is_recent_event(const struct takeovers *takeovers, const struct job 
 {
     if (!attempts_is_event(&due->key) || !job->row)
         return false;
-    int64_t window_ms = MAX_OF(misfire_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
+    int64_t window_ms =
+        MAX_OF(definition_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
     return due->settled_ms > takeovers->self->wall_ms - window_ms - CLOCK_HORIZON_MS ||
            event_set_find(&takeovers->self->events, &due->key.cause);
 }

@@ -1,5 +1,6 @@
 #include "node/core/scheduler/concurrency_policy.h"
 
+#include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
@@ -34,6 +35,39 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
+static bool has_delayed_run(const struct schedule *schedule, const struct job *job)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++)
+        if (schedule->runs->items[i]->start.cause == FRAME_QUEUED &&
+            strcmp(schedule->runs->items[i]->job, job->name) == 0)
+            return true;
+    return false;
+}
+
+// Returns true while the job works off due times that passed during an outage, on any node. With `catch_up:
+// all`, the runs that had to wait for those belong to the backlog too, unless the job takes so long that it
+// would never shrink.
+static bool is_catching_up(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending)
+{
+    const bool runs_all = jobs_definition(schedule->jobs, job)->catch_up == DEFINITION_CATCH_UP_ALL;
+    const struct due *calendar =
+        pending->key.trigger < job->trigger_count ? job->triggers[pending->key.trigger].compiled : NULL;
+    const bool has_waiting = count_before(job, pending) > 0;
+    if (has_waiting && !runs_all) // the waiting run stands for all later due times
+        return false;
+    if (runs_all && calendar && (has_waiting || has_delayed_run(schedule, job)) &&
+        (int64_t)job->outcomes.estimate.mean_ms < due_period_ms(calendar, pending->key.due_ms))
+        return true;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->status == LEDGER_OPEN && due->attempt_count && !jobs_is_task(job, &due->key.target) &&
+            start_time_is_caught_up(&due->key, due->attempts[0].claimed_ms))
+            return true;
+    }
+    return false;
+}
+
 // Returns the concurrency policy that applies to this attempt. Catch-up runs are queued rather than skipped.
 // By default so are event-triggered runs, because no later due time would make up for them.
 static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
@@ -45,7 +79,7 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
     if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
-                 runs_backfill_only(schedule, job);
+                 runs_backfill_only(schedule, job) || is_catching_up(schedule, job, pending);
     bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key) &&
                     pending->cause != FRAME_SCHEDULED;
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;

@@ -10,7 +10,7 @@
 //
 // A run in the run queue counts as active, and up to `max_parallel` runs may be active. By default, calendar
 // due times are skipped, since more will follow, and event-triggered runs are queued. Catch-up runs wait even
-// under `skip`, and so does every run during a backfill.
+// under `skip`, and so does a run that becomes due behind catch-up runs or during a backfill.
 #ifndef NODE_CORE_SCHEDULER_CONCURRENCY_POLICY_H
 #define NODE_CORE_SCHEDULER_CONCURRENCY_POLICY_H
 

@@ -15,14 +15,8 @@
 #include "proto/record/ledger_records.h"
 
 #define MINUTE_MS (60 * 1000LL)
-#define HOUR_MS   (60 * MINUTE_MS)
 
-int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_ms)
-{
-    if (definition->catch_up == DEFINITION_CATCH_UP_NONE)
-        return 0;
-    return definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms : usual_ms;
-}
+static_assert(DEFINITION_CATCH_UP_COUNT_MAX <= SCHEDULE_QUEUE_MAX, "all late runs must be able to wait");
 
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms)
@@ -31,8 +25,7 @@ int64_t misfire_window_ms(const struct definition *definition, const struct trig
     const struct definition_trigger *trigger = &definition->triggers[state->trigger];
     if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
         return (int64_t)trigger->expires_ms; // a one-time trigger's own expiry overrides the job's setting
-    int64_t window_ms =
-        misfire_catch_up_ms(definition, MIN_OF(due_period_ms(state->compiled, at_ms), HOUR_MS));
+    int64_t window_ms = definition_catch_up_ms(definition, due_period_ms(state->compiled, at_ms));
     // A due time that has passed only because the zone's rules changed was not missed.
     int64_t lag_ms = due_lag_ms(state->compiled);
     return lag_ms ? lag_ms + MAX_OF(window_ms, (int64_t)SCHEDULE_LATE_MS) : window_ms;
@@ -115,15 +108,15 @@ static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_
     return false;
 }
 
-// Returns the cutoff time that leaves only the newest SCHEDULE_QUEUE_MAX of the due times in (after_ms,
-// until_ms].
+// Returns the cutoff time that leaves only the newest DEFINITION_CATCH_UP_COUNT_MAX of the due times in
+// (after_ms, until_ms].
 static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t until_ms)
 {
     int64_t last_ms = after_ms;
     uint64_t count = due_count_between(due, after_ms, until_ms, UINT32_MAX, &last_ms);
-    if (count <= SCHEDULE_QUEUE_MAX)
+    if (count <= DEFINITION_CATCH_UP_COUNT_MAX)
         return after_ms;
-    (void)due_count_between(due, after_ms, until_ms, count - SCHEDULE_QUEUE_MAX, &last_ms);
+    (void)due_count_between(due, after_ms, until_ms, count - DEFINITION_CATCH_UP_COUNT_MAX, &last_ms);
     return last_ms;
 }
 

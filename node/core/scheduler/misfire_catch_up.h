@@ -21,9 +21,6 @@ struct trigger_state;
 struct attempts_key;
 struct schedule;
 
-// Returns how long after a missed due time the job may still be run: the job's own setting, or `usual_ms` if
-// it has none. Returns 0 if the job never makes up for missed runs.
-int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_ms);
 // Returns how long after a due time of this trigger it can still be caught up.
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms);

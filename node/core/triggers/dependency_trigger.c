@@ -6,7 +6,6 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/scheduler/blackout_skip.h"
-#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -76,7 +75,7 @@ void dependency_trigger_forget_drops(const struct schedule *schedule, struct tri
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job)
 {
-    int64_t within_ms = misfire_catch_up_ms(jobs_definition(schedule->jobs, job), COMPLETIONS_WINDOW_MS);
+    int64_t within_ms = definition_catch_up_ms(jobs_definition(schedule->jobs, job), INT64_MAX);
     return within_ms ? within_ms : 60 * 1000;
 }
 

@@ -22,13 +22,10 @@ static int64_t window_ms(const struct check *check, const struct due *due)
 {
     const struct definition *definition = &check->definition;
     const struct definition_trigger *source = &definition->triggers[check->start->trigger];
-    int64_t window_ms = 60 * 1000;
     if (source->kind == DEFINITION_AT && source->expires_ms)
         return (int64_t)source->expires_ms + (check->start->attempt > 1 ? check_waiting_ms(check) : 0);
-    if (definition->catch_up != DEFINITION_CATCH_UP_NONE && definition->catch_up_within_ms)
-        window_ms = MAX_OF(window_ms, (int64_t)definition->catch_up_within_ms);
-    else if (definition->catch_up != DEFINITION_CATCH_UP_NONE)
-        window_ms = MAX_OF(window_ms, MIN_OF(due_period_ms(due, check->start->due_ms), CHECK_HOUR_MS));
+    int64_t window_ms =
+        MAX_OF(definition_catch_up_ms(definition, due_period_ms(due, check->start->due_ms)), 60 * 1000);
     return window_ms + max_delay_ms(definition) + check_waiting_ms(check);
 }
 

@@ -186,10 +186,7 @@ static int verify_alert(struct check *check)
 // Returns how old an upstream result may be: the catch-up window plus one day of queueing.
 static int64_t upstream_window_ms(const struct definition *definition)
 {
-    int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 60 * 1000
-                        : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
-                                                         : CHECK_HOUR_MS;
-    return window_ms + CHECK_DAY_MS;
+    return MAX_OF(definition_catch_up_ms(definition, INT64_MAX), 60 * 1000) + CHECK_DAY_MS;
 }
 
 static int verify_upstream_time(struct check *check, int64_t ended_ms)

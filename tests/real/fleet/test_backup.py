@@ -75,6 +75,20 @@ class Backup(fleet_case.FleetCase):
         second.start()
         self.assertEqual(self.new.ask("run", "lab/probe", "--wait", "--operator", anna)["node"], "pi")
 
+    def test_restore_records_what_was_due_since_the_backup_as_missed(self):
+        said = self.nas.run("add", "tick", "--every", "1s", "--catch-up", "all", *fleet.USER, "--", "true").stdout
+        self.assertIn("up to 256 missed runs are caught up within 30 days", said)
+        self.nas.run("backup", self.file)
+        before = len(self.nas.ended("tick", "ok"))
+        fleet.wait_until(lambda: len(self.nas.ended("tick", "ok")) > before + 1, 30, "it has run after the backup")
+        last = max(history.ms_of(row["due"]) for row in self.nas.ended("tick", "ok"))
+        self.lose(self.nas)
+        self.new.run("init", "--from", self.file)
+        self.new.start()
+        ran = fleet.wait_until(lambda: self.new.ended("tick", "ok"), 30, "the job runs again")
+        self.assertGreater(min(history.ms_of(row["due"]) for row in ran), last)
+        self.assertEqual([row["reason_code"] for row in self.new.ended("tick", "missed")], ["due_before_restore"])
+
     def test_restore_recovers_history_and_surviving_node_continues(self):
         pi = self.fleet.join("pi", self.nas)
         self.nas.add("talk", "--every", "30d", "--node", "pi", "--shell", "seq 100000; exit 3")

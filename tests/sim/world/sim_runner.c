@@ -271,9 +271,7 @@ static int64_t lateness_ms(const struct frame_start *start, const struct definit
 {
     if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->fanout.kind)
         return 24 * 3600 * 1000;
-    int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 0
-                        : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
-                                                         : 3600 * 1000;
+    int64_t window_ms = definition_catch_up_ms(definition, INT64_MAX);
     window_ms = MAX_OF(window_ms, (int64_t)definition->triggers[start->trigger].expires_ms);
     window_ms = MAX_OF(window_ms, (int64_t)LATE_MS);
     return window_ms + (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms);

@@ -10,11 +10,13 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/fleet/service.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/options/option.h"
 #include "node/cli/setup/node_setup.h"
 #include "node/os/clock.h"
+#include "proto/reason/reason.h"
 #include "proto/record/record_batch_framing.h"
 
 struct restoring {
@@ -23,7 +25,7 @@ struct restoring {
     struct archive archive;
     struct fleet_id fleet;
     struct node_id maker;
-    int64_t made_ms;
+    int64_t made_ms, restored_ms;
     struct session session; // a session without an agent; holds the authority log, node directory and signer
     struct table table;
     // The operator key from the backup if the user has none on this machine, else ""
@@ -32,9 +34,8 @@ struct restoring {
     struct node_id self;
     char name[NAME_SIZE];
     bool has_expelled;
-    struct arena arena; // holds the memory of this node's labels
-    // Batch of signed records that say up to when each trigger's due times were handled
-    struct buffer cursors;
+    struct arena arena;     // holds the memory of this node's labels
+    struct buffer closings; // batch of the signed records that close the due times before the restore
     struct node_setup_records records;
     struct inventory inventory;
 };
@@ -72,6 +73,7 @@ static bool load_head(struct restoring *restoring)
     reader_copy(&reader, &restoring->maker, sizeof restoring->maker);
     uint64_t made_ms = reader_u64(&reader);
     restoring->made_ms = (int64_t)MIN_OF(made_ms, (uint64_t)LIMIT_WALL_MS_MAX);
+    restoring->restored_ms = MAX_OF(restoring->made_ms, clock_wall_ms());
     return !reader.failed;
 }
 
@@ -235,17 +237,50 @@ static int admit_self(struct restoring *restoring)
 
 // ---- saving ----
 
-// Signs records (cursors) stating that all of the job's scheduled runs up to the time of the backup have been
-// dealt with. Without them the restored node would report those runs as missed and try to catch up.
-static void sign_cursors(struct restoring *restoring, const struct table_job *job)
+static void add_closing(struct restoring *restoring, uint8_t kind, const struct buffer *body)
+{
+    struct envelope_signer signer = agent_keys_signer(&restoring->node);
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    envelope_sign(&signer, kind, buffer_view(body), &envelope);
+    record_batch_add(&restoring->closings, buffer_view(&envelope));
+    sodium_memzero(&signer, sizeof signer);
+}
+
+// Signs a `missed` record for the due times of the cursor's trigger between the backup and the restore.
+static void sign_missed(struct restoring *restoring, const struct due *due,
+                        const struct ledger_cursor *cursor)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct ledger_skip skip = {.occurrence = {.incarnation = cursor->incarnation,
+                                              .schedule_version = cursor->schedule_version,
+                                              .trigger = cursor->trigger,
+                                              .target = cursor->target},
+                               .status = LEDGER_MISSED,
+                               .reason = REASON_CONST(DUE_BEFORE_RESTORE),
+                               .at_ms = cursor->decided_ms};
+    memcpy(skip.occurrence.job, cursor->job, sizeof skip.occurrence.job);
+    skip.count =
+        due_count_between(due, restoring->made_ms, cursor->decided_ms, UINT32_MAX, &skip.last_due_ms);
+    if (!skip.count || !due_next(due, restoring->made_ms, &skip.occurrence.due_ms))
+        return;
+    ledger_skips_encode(&skip, 1, &body);
+    add_closing(restoring, ENVELOPE_SKIP, &body);
+}
+
+// Closes the job's due times up to the restore, so that none is caught up: the lost fleet may have run them.
+// A trigger whose due times this machine cannot compute is closed only up to the backup, because the rest
+// would get no record.
+static void close_due_times(struct restoring *restoring, const struct table_job *job)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    CLEANUP(preview_close) struct preview preview = {0};
+    struct preview_error error;
     struct definition definition;
     struct ledger_cursor cursors[LIMIT_TRIGGER_COUNT_MAX];
-    struct envelope_signer signer = agent_keys_signer(&restoring->node);
-    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     table_record_definition(job->active, &arena, &definition);
-    for (size_t i = 0; i < definition.trigger_count; i++) {
+    const bool has_calendars = preview_open_definition(&definition, NULL, &preview, &error) == 0;
+    for (size_t i = 0, calendar = 0; i < definition.trigger_count; i++) {
         cursors[i] = (struct ledger_cursor){.incarnation = job->incarnation,
                                             .schedule_version = definition.schedule_version,
                                             .trigger = (uint16_t)i,
@@ -253,14 +288,16 @@ static void sign_cursors(struct restoring *restoring, const struct table_job *jo
                                             .epoch = {.number = 1, .node = restoring->self}};
         if (definition.spread == DEFINITION_SPREAD_ALL)
             cursors[i].target = restoring->self;
-        snprintf(cursors[i].job, sizeof cursors[i].job, "%s/%s", definition.namespace_name, definition.name);
+        name_join_job(definition.namespace_name, definition.name, cursors[i].job);
+        if (has_calendars && due_has_calendar(&definition.triggers[i])) {
+            cursors[i].decided_ms = restoring->restored_ms;
+            sign_missed(restoring, preview.dues[calendar++], &cursors[i]);
+        }
     }
     if (definition.trigger_count) {
         ledger_cursors_encode(cursors, definition.trigger_count, &body);
-        envelope_sign(&signer, ENVELOPE_CURSOR, buffer_view(&body), &envelope);
-        record_batch_add(&restoring->cursors, buffer_view(&envelope));
+        add_closing(restoring, ENVELOPE_CURSOR, &body);
     }
-    sodium_memzero(&signer, sizeof signer);
 }
 
 static void pack_table(struct restoring *restoring)
@@ -270,7 +307,7 @@ static void pack_table(struct restoring *restoring)
             node_setup_add_record(&restoring->records, &record->id.hash, table_record_bytes(record))->stamp =
                 record->stamp;
         if (job->active)
-            sign_cursors(restoring, job);
+            close_due_times(restoring, job);
     }
 }
 
@@ -291,7 +328,7 @@ static void pack_history(struct restoring *restoring)
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_CLAIM, ENVELOPE_SEGMENT, &at, &record);)
         restoring->inventory.history += pack_ledger(restoring, record);
-    for (reader = reader_of(buffer_view(&restoring->cursors)); record_batch_next(&reader, &record);)
+    for (reader = reader_of(buffer_view(&restoring->closings)); record_batch_next(&reader, &record);)
         (void)pack_ledger(restoring, record);
 }
 
@@ -348,7 +385,7 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
     AUTO_FREE char *advice = service_advice(restoring->line, directory);
     print_line("fleet %s is restored: %s", restoring->session.trust.log.genesis.name,
                inventory_print(&restoring->inventory).text);
-    print_line("backup     made %s; runs due since then count as missed",
+    print_line("backup     made %s; runs due since then count as missed and are not caught up",
                print_relative(restoring->made_ms, clock_wall_ms()).text);
     print_line("this node  %s%s", restoring->name,
                restoring->has_expelled ? ", replacing the old node, whose key is revoked" : "");
@@ -408,7 +445,7 @@ int restore_fleet(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = create_node(&restoring);
     node_setup_records_deinit(&restoring.records);
-    buffer_deinit(&restoring.cursors);
+    buffer_deinit(&restoring.closings);
     arena_deinit(&restoring.arena);
     table_deinit(&restoring.table);
     session_close(&restoring.session);

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "crdt/scope_match.h"
+#include "node/calendar/text/explain.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -113,7 +115,7 @@ static void print_added(const struct command_line *line, const struct job_schema
 {
     const struct definition *definition = &job->definition;
     const char *at = command_line_find(line, "at");
-    char fanout[JOB_SPREAD_TEXT_SIZE];
+    char fanout[JOB_SPREAD_TEXT_SIZE], catch_up[EXPLAIN_TEXT_SIZE];
     int64_t second;
     job_spread_explain(&definition->fanout, fanout);
     print_line("added %s, to run as %s", name, definition->user);
@@ -122,6 +124,9 @@ static void print_added(const struct command_line *line, const struct job_schema
     if (fanout[0])
         print_line("runs  %s", fanout);
     print_next(preview, is_once(definition) ? "once" : "next");
+    trigger_view_catch_up(definition, preview_period_ms(preview, clock_wall_ms()), catch_up);
+    if (catch_up[0])
+        print_line("late  %s (--catch-up)", catch_up);
     if (at && is_once(definition) && typed_time_parse_clock(at, &second))
         print_line("note  to run it every day: katydid set %s --daily %s", name, at);
 }

@@ -164,7 +164,11 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     }
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
-    char buffer[PREVIEW_WHY_SIZE];
+    char buffer[PREVIEW_WHY_SIZE], catch_up[EXPLAIN_TEXT_SIZE];
+    trigger_view_catch_up(definition, preview_period_ms(&preview, now_ms), catch_up);
+    json_object_set_new(object, "catch_up", document_text_or_null(catch_up));
+    if (catch_up[0] && !is_json)
+        wrap_field("  late    ", "%s", catch_up);
     json_object_set_new(object, "never",
                         document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
     json_object_set_new(object, "clock_changes",

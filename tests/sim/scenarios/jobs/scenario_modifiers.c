@@ -110,6 +110,27 @@ static void missed_runs_are_caught_up_sequentially(void **state)
     scenario_end(sim);
 }
 
+static void late_runs_do_not_push_out_the_present_one(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(163, 1, TEN);
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job all = {
+        .name = "all", .every_ms = MINUTES(5), .catch_up = DEFINITION_CATCH_UP_ALL, .work = {"for=200000"}};
+    const struct sim_job last = {.name = "last", .every_ms = MINUTES(5), .work = {"for=150000"}};
+    scenario_define(node, &all);
+    scenario_define(node, &last);
+    sim_run(sim, MINUTES(9));
+    sim_node_power_cut(node);
+    sim_run(sim, MINUTES(99));
+    sim_node_switch_on(node);
+    sim_run(sim, MINUTES(241));
+    assert_int_equal(scenario_count(node, "last", LEDGER_SKIPPED), 0);
+    scenario_all(node, "all", LEDGER_OK);
+    assert_int_equal(scenario_starts(sim, "all"), 69);
+    scenario_end(sim);
+}
+
 static void only_newest_of_many_missed_runs_are_caught_up(void **state)
 {
     (void)state;
@@ -529,6 +550,7 @@ int main(void)
         cmocka_unit_test(jitter_is_reported_separately_from_due_time),
         cmocka_unit_test(each_node_has_a_jitter_of_its_own),
         cmocka_unit_test(missed_runs_are_caught_up_sequentially),
+        cmocka_unit_test(late_runs_do_not_push_out_the_present_one),
         cmocka_unit_test(only_newest_of_many_missed_runs_are_caught_up),
         cmocka_unit_test(a_fleet_that_comes_back_does_not_start_everything_at_once),
         cmocka_unit_test(due_times_in_blackout_are_one_range),

@@ -89,6 +89,15 @@ static void catch_up_all_runs_everything_within_the_window(void **state)
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(20));
 }
 
+static void catch_up_all_looks_back_further_than_an_hour_by_default(void **state)
+{
+    (void)state;
+    const struct definition definition = defined(DEFINITION_CATCH_UP_ALL);
+    const struct job *job = misfire_at(&definition, 605);
+    assert_int_equal(core->ledger.writer.skip_count, 0);
+    assert_true(job->triggers[0].cursor.decided_ms < minute(10));
+}
+
 static void catch_up_is_limited_to_the_queue_size(void **state)
 {
     (void)state;
@@ -132,6 +141,7 @@ static void blackout_is_recorded_when_it_ends(void **state)
     (void)state;
     const struct definition_blackout blackout = {.from_ms = minute(25), .length_ms = 30 * MINUTE_MS};
     struct definition definition = defined(DEFINITION_CATCH_UP_ALL);
+    definition.catch_up_within_ms = 10 * MINUTE_MS;
     definition.blackouts = &blackout;
     definition.blackout_count = 1;
     struct job *job = misfire_at(&definition, 54);
@@ -185,6 +195,7 @@ int main(void)
         SUPPORT_CORE_TEST(latest_due_time_older_than_its_period_does_not_run),
         SUPPORT_CORE_TEST(catch_up_none_misses_every_due_time),
         SUPPORT_CORE_TEST(catch_up_all_runs_everything_within_the_window),
+        SUPPORT_CORE_TEST(catch_up_all_looks_back_further_than_an_hour_by_default),
         SUPPORT_CORE_TEST(catch_up_is_limited_to_the_queue_size),
         SUPPORT_CORE_TEST(start_a_few_seconds_late_is_not_missed),
         SUPPORT_CORE_TEST(blackout_splits_missed_range_and_is_not_caught_up),
