@@ -29,8 +29,11 @@ static const struct command_option DISCIPLINES[] = {
              "changes that step. Preempts only jobs with --preemptible yes",
      .heading = "Queue disciplines"},
     {"fifo", .help = "earliest due time first"},
-    {"sjf", .help = "shortest job first, by --length or by past runs"},
-    {"srtf", .help = "shortest remaining time first; preempts unless a job has --preemptible no"},
+    {"sjf", .help = "shortest job first, by --length or by past runs. Every 5m of waiting halves the length "
+                    "that counts; sjf:1m changes that step"},
+    {"srtf",
+     .help =
+         "shortest remaining time first, with the same ageing; preempts unless a job has --preemptible no"},
     {"round-robin",
      .help = "runs take turns in slices of 1s; round-robin:2s changes the slice. Preempts like srtf"},
     {"weighted", .help = "the next run is the one with the lowest value of (its share of the node's "

@@ -130,7 +130,6 @@ static void start_round(struct core *core)
     clone_tick(core);
     retired_tick(&core->ingest);
     manual_runs_tick(&core->schedule);
-    dispatch_tick(&core->schedule);
     remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);

@@ -31,7 +31,7 @@ const char *discipline_parse(const char *text, struct discipline_choice *ret_cho
         return "unknown discipline; use fifo, priority, sjf, srtf, round-robin or weighted";
     uint64_t span_ms = discipline->span_ms;
     if (colon && !span_ms)
-        return "only round-robin (time slice) and priority (ageing step) take a duration";
+        return "only round-robin (time slice) and priority, sjf and srtf (ageing step) take a duration";
     if (colon && (!duration_parse(colon + 1, &span_ms, &error) || span_ms < DISCIPLINE_SPAN_MS_MIN ||
                   span_ms > DISCIPLINE_SPAN_MS_MAX))
         return "expected a duration from 10ms to 1h after the colon, like 500ms";

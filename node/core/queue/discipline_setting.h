@@ -5,8 +5,8 @@
 //
 //   fifo         first come, first served
 //   priority     highest priority first; with ageing, each step of waiting adds one point
-//   sjf          shortest job first
-//   srtf         shortest remaining time first
+//   sjf          shortest job first; with ageing, each step of waiting halves the length that counts
+//   srtf         shortest remaining time first, with the same ageing
 //   round-robin  one time slice each, then to the back of the queue
 //   weighted     lowest ratio of resource demand to priority first
 //
@@ -22,6 +22,7 @@
 
 enum {
     DISCIPLINE_TEXT_SIZE = 64,
+    DISCIPLINE_HALVING_MS = 5 * 60 * 1000, // default ageing step of sjf and srtf
     DISCIPLINE_SPAN_MS_MIN = 10,
     DISCIPLINE_SPAN_MS_MAX = 3600 * 1000,
 };
@@ -37,6 +38,7 @@ struct discipline {
     const char *name;
     uint64_t span_ms;      // default time slice or ageing step, or 0 if not applicable
     bool preempts_default; // true if jobs that do not set `preemptible` may be preempted
+    bool rotates;          // span_ms is a time slice, after which frozen runs get their turn
     // Returns an entry's sort key: lower ranks go first, and ties in arrival order. It is computed once, on
     // enqueueing, so that finding the next entry stays cheap.
     int64_t (*rank)(const struct queue_entry *entry, const struct discipline_context *context);
@@ -44,6 +46,8 @@ struct discipline {
     // not until something changes. This pointer is NULL if the discipline never preempts.
     uint64_t (*yield_ms)(const struct queue_entry *running, const struct queue_entry *waiting,
                          const struct discipline_context *context);
+    // Orders the runs that may be preempted: the highest value is frozen first. NULL stands for `rank`.
+    int64_t (*victim_rank)(const struct queue_entry *running, const struct discipline_context *context);
 };
 
 extern const struct discipline fifo_discipline, priority_discipline, sjf_discipline, srtf_discipline,

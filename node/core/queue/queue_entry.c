@@ -37,3 +37,11 @@ uint64_t queue_entry_overrun_ms(const struct queue_entry *entry, uint64_t now_ms
     uint64_t ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms);
     return now_ms + double_up_to(limit_of(entry), ran_ms) - ran_ms + 1;
 }
+
+int64_t queue_entry_handicap_ms(uint64_t length_ms, uint64_t step_ms)
+{
+    uint64_t power = 1, handicap_ms = 0;
+    for (; 2 * power <= length_ms; power *= 2)
+        handicap_ms += step_ms;
+    return (int64_t)(handicap_ms + step_ms * (length_ms - MIN_OF(length_ms, power)) / power);
+}

@@ -39,11 +39,11 @@ struct queue_entry {
     struct queue_lane *lane; // the group of entries that have the same resource demand as this one
     struct queue_params params;
     enum queue_state state;
-    bool is_urgent; // see queue_expedite
     // The entry may not start until queue_open_gate() is called. Until then it is not listed in `lane`.
     bool is_gated;
     uint64_t since_ms;                     // time of the last state change
     uint64_t ready_ms;                     // time of arrival, or end of the last time slice
+    uint64_t extra_end_ms;                 // end of the extra turn in which the entry is running, or 0
     uint64_t waited_ms, ran_ms, frozen_ms; // total time in each state before since_ms
     // The start and end times that were first predicted for this run, or 0 if none
     uint64_t predicted_start_ms, predicted_end_ms;
@@ -59,5 +59,8 @@ uint64_t queue_entry_left_ms(const struct queue_entry *entry, uint64_t now_ms);
 // Returns the time at which a running entry will have run so far past its estimated duration that the
 // estimate is raised.
 uint64_t queue_entry_overrun_ms(const struct queue_entry *entry, uint64_t now_ms);
+// Returns `step_ms` * log2(`length_ms`), interpolated linearly between powers of two. Added to a due time,
+// this ranks runs by length with ageing: one step of waiting is worth as much as being half as long.
+int64_t queue_entry_handicap_ms(uint64_t length_ms, uint64_t step_ms);
 
 #endif

@@ -22,5 +22,9 @@ static uint64_t yield_ms(const struct queue_entry *running, const struct queue_e
     return running->since_ms + MAX_OF(slices, UINT64_C(1)) * context->span_ms;
 }
 
-const struct discipline round_robin_discipline = {
-    .name = "round-robin", .span_ms = SLICE_MS, .preempts_default = true, .rank = rank, .yield_ms = yield_ms};
+const struct discipline round_robin_discipline = {.name = "round-robin",
+                                                  .span_ms = SLICE_MS,
+                                                  .preempts_default = true,
+                                                  .rotates = true,
+                                                  .rank = rank,
+                                                  .yield_ms = yield_ms};

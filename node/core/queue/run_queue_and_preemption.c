@@ -114,6 +114,12 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
 
 // --- state changes: linking entries and accounting for their resources ---
 
+static uint64_t extra_wait_ms(const struct queue_entry *entry)
+{
+    return MIN_OF(MAX_OF(entry->frozen_ms, (uint64_t)QUEUE_EXTRA_WAIT_MS_MIN),
+                  (uint64_t)QUEUE_EXTRA_WAIT_MS_MAX);
+}
+
 static void link_entry(struct queue *queue, struct queue_entry *entry)
 {
     queue->next_move_ms = 0;
@@ -130,8 +136,11 @@ static void link_entry(struct queue *queue, struct queue_entry *entry)
     if (entry->state == QUEUE_FROZEN) {
         tree_add(&entry->lane->frozen, &entry->by_key, &entry->key);
         queue->frozen_count++;
+        queue->extra.check_ms = MIN_OF(queue->extra.check_ms, entry->since_ms + extra_wait_ms(entry));
         return;
     }
+    if (entry->extra_end_ms)
+        queue->extra.entry = entry;
     reserve(&queue->free, entry, SHARED, 1);
     *APPEND(queue->running, queue->running_count, queue->running_capacity) = entry;
 }
@@ -153,6 +162,8 @@ static void unlink_entry(struct queue *queue, struct queue_entry *entry)
         --*(waits ? &queue->waiting_count : &queue->frozen_count);
         return;
     }
+    if (entry == queue->extra.entry)
+        queue->extra.entry = NULL;
     reserve(&queue->free, entry, SHARED, -1);
     while (queue->running[at] != entry)
         at++;
@@ -168,7 +179,7 @@ static struct discipline_context context_of(const struct queue *queue, const str
 static int64_t rank_of(const struct queue *queue, const struct queue_entry *entry, uint64_t now_ms)
 {
     const struct discipline_context context = context_of(queue, entry, now_ms);
-    return entry->is_urgent ? INT64_MIN : queue->choice.discipline->rank(entry, &context);
+    return queue->choice.discipline->rank(entry, &context);
 }
 
 static void move(struct queue *queue, struct queue_entry *entry, enum queue_state state, uint64_t now_ms)
@@ -182,8 +193,10 @@ static void move(struct queue *queue, struct queue_entry *entry, enum queue_stat
     entry->state = state;
     entry->since_ms = now_ms;
     queue->ticket++;
-    if (state == QUEUE_FROZEN)
+    if (state == QUEUE_FROZEN && !entry->extra_end_ms)
         entry->key.rank = rank_of(queue, entry, now_ms);
+    if (state == QUEUE_FROZEN)
+        entry->extra_end_ms = 0;
     link_entry(queue, entry);
 }
 
@@ -210,8 +223,11 @@ void queue_init(struct queue *queue, const struct resources *capacity)
 
 void queue_init_like(struct queue *queue, const struct queue *of)
 {
-    *queue = (struct queue){
-        .choice = of->choice, .capacity = of->capacity, .free = of->capacity, .ticket = of->ticket};
+    *queue = (struct queue){.choice = of->choice,
+                            .capacity = of->capacity,
+                            .free = of->capacity,
+                            .ticket = of->ticket,
+                            .extra.not_before_ms = of->extra.not_before_ms};
     memcpy(queue->names, of->names, sizeof queue->names);
 }
 
@@ -248,6 +264,8 @@ void queue_set_discipline(struct queue *queue, const struct discipline_choice *c
         **entries = base_alloc(queue->waiting_count + queue->frozen_count + 1, sizeof *entries);
     queue->choice = *choice;
     queue->next_move_ms = 0;
+    if (queue->extra.entry)
+        queue->extra.entry->key.rank = rank_of(queue, queue->extra.entry, now_ms);
     for (size_t i = 0; i < queue->lane_count; i++)
         while ((entry = tree_find_first(&queue->lanes[i]->waiting)) ||
                (entry = tree_find_first(&queue->lanes[i]->frozen)))
@@ -336,15 +354,6 @@ void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t no
     link_entry(queue, entry);
 }
 
-void queue_expedite(struct queue *queue, struct queue_entry *entry)
-{
-    assert(entry->state == QUEUE_FROZEN);
-    unlink_entry(queue, entry);
-    entry->is_urgent = true;
-    entry->key.rank = INT64_MIN;
-    link_entry(queue, entry);
-}
-
 void queue_remove(struct queue *queue, struct queue_entry *entry)
 {
     if (entry->gate) {
@@ -374,7 +383,7 @@ size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEU
 static bool is_preemptible(const struct queue *queue, const struct queue_entry *entry)
 {
     const struct discipline *discipline = queue->choice.discipline;
-    return discipline->yield_ms && !entry->is_urgent &&
+    return discipline->yield_ms &&
            (entry->params.preemptible ? entry->params.preemptible == DEFINITION_PREEMPTIBLE_YES
                                       : discipline->preempts_default);
 }
@@ -391,6 +400,7 @@ struct victim {
 static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
                                  struct queue_amounts *free)
 {
+    const struct discipline *discipline = queue->choice.discipline;
     struct victim first = {0};
     bool lacks_slots = free->of[QUEUE_SLOTS] < (waiting ? waiting->lane->demand.of[QUEUE_SLOTS] : 0);
     for (size_t i = 0; i < queue->running_count; i++) {
@@ -398,13 +408,16 @@ static struct victim find_victim(struct queue *queue, const struct queue_entry *
         if (!is_preemptible(queue, next.entry) || !(lacks_slots || next.entry->lane->demand.of[QUEUE_CPU]))
             continue;
         const struct discipline_context context = context_of(queue, next.entry, now_ms);
-        next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &context) : 0;
+        next.yield_ms = waiting ? discipline->yield_ms(next.entry, waiting, &context) : 0;
+        if (waiting && next.entry->extra_end_ms) // it yields to every entry that is ahead of it
+            next.yield_ms = compare_keys(&waiting->key, &next.entry->key) < 0 ? 0 : UINT64_MAX;
         if (next.yield_ms > now_ms) {
             queue->next_move_ms = MIN_OF(queue->next_move_ms, next.yield_ms);
             continue;
         }
         reserve(free, next.entry, SHARED, -1);
-        next.rank = rank_of(queue, next.entry, now_ms);
+        next.rank =
+            (discipline->victim_rank ? discipline->victim_rank : discipline->rank)(next.entry, &context);
         if (!first.entry || next.yield_ms < first.yield_ms ||
             (next.yield_ms == first.yield_ms && next.rank > first.rank))
             first = next;
@@ -432,6 +445,9 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
     bool is_new = entry->state == QUEUE_WAITING, has_held = !is_new || fits(free, entry, HELD);
     if (has_held && fits(free, entry, SHARED)) {
         move(queue, entry, QUEUE_RUNNING, now_ms);
+        if (!is_new &&
+            queue->choice.discipline->rotates) // no run needs an extra turn while the slices rotate
+            queue->extra.not_before_ms = MAX_OF(queue->extra.not_before_ms, now_ms + QUEUE_EXTRA_WAIT_MS_MIN);
         *ret_entry = entry;
         return is_new ? QUEUE_START : QUEUE_THAW;
     }
@@ -458,14 +474,14 @@ static bool has_slot_left(const struct queue *queue, const struct queue_amounts 
     return count > 0;
 }
 
-enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
+// Makes the next move that the discipline and the free resources call for.
+static enum queue_move move_in_order(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
 {
-    struct queue_amounts free = queue->free;
+    struct queue_amounts free = queue->free, regular = queue->free;
     struct queue_entry *entry = NULL;
-    if (now_ms < queue->next_move_ms)
-        return QUEUE_NONE;
-    queue->next_move_ms = UINT64_MAX;
-    if (free.of[QUEUE_SLOTS] < 0 || free.of[QUEUE_CPU] < 0) {
+    if (queue->extra.entry)
+        reserve(&regular, queue->extra.entry, SHARED, -1);
+    if (regular.of[QUEUE_SLOTS] < 0 || regular.of[QUEUE_CPU] < 0) {
         const struct victim victim = find_victim(queue, NULL, now_ms, &free);
         if (victim.entry)
             return freeze(queue, &victim, now_ms, ret_entry);
@@ -482,4 +498,52 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
             return made;
     }
     return QUEUE_NONE;
+}
+
+// Returns the frozen run whose extra turn is due first, and stores that time in extra.check_ms.
+static struct queue_entry *find_extra(struct queue *queue)
+{
+    struct queue_entry *first = NULL;
+    queue->extra.check_ms = UINT64_MAX;
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        const struct tree *frozen = &queue->lanes[i]->frozen;
+        for (struct queue_entry *entry = tree_find_first(frozen); entry;
+             entry = tree_find_after(frozen, &entry->key)) {
+            const uint64_t due_ms = entry->since_ms + extra_wait_ms(entry);
+            if (first && (due_ms > queue->extra.check_ms ||
+                          (due_ms == queue->extra.check_ms && entry->key.serial > first->key.serial)))
+                continue;
+            first = entry;
+            queue->extra.check_ms = due_ms;
+        }
+    }
+    return first;
+}
+
+// Thaws a frozen run for an extra turn if one is due, or else lowers next_move_ms to when that may be.
+static enum queue_move begin_extra(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
+{
+    struct queue_entry *entry =
+        now_ms >= MAX_OF(queue->extra.check_ms, queue->extra.not_before_ms) ? find_extra(queue) : NULL;
+    if (!entry || now_ms < queue->extra.check_ms) {
+        queue->next_move_ms =
+            MIN_OF(queue->next_move_ms, MAX_OF(queue->extra.check_ms, queue->extra.not_before_ms));
+        return QUEUE_NONE;
+    }
+    entry->extra_end_ms = now_ms + extra_wait_ms(entry) / QUEUE_EXTRA_DIVISOR;
+    move(queue, entry, QUEUE_RUNNING, now_ms);
+    *ret_entry = entry;
+    return QUEUE_THAW;
+}
+
+enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
+{
+    struct queue_entry *extra = queue->extra.entry;
+    if (now_ms < queue->next_move_ms)
+        return QUEUE_NONE;
+    if (extra && now_ms >= extra->extra_end_ms)
+        return freeze(queue, &(struct victim){.entry = extra}, now_ms, ret_entry);
+    queue->next_move_ms = extra ? extra->extra_end_ms : UINT64_MAX;
+    const enum queue_move made = move_in_order(queue, now_ms, ret_entry);
+    return made == QUEUE_NONE && !extra && queue->frozen_count ? begin_extra(queue, now_ms, ret_entry) : made;
 }

@@ -10,6 +10,10 @@
 //   different demands. An entry waiting for memory or a named resource reserves no slot.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
+// - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a
+// tenth
+//   of the time that it was frozen, even though that exceeds the slots and cpu. Only one run has an extra
+//   turn at a time, and it keeps its place in the queue.
 //
 // Entries with equal demands share a lane (a sorted tree), so a move costs O(lanes * log n). Report all
 // arrivals and completions of one instant before asking for a move.
@@ -19,7 +23,13 @@
 #include "node/core/queue/discipline_setting.h"
 #include "proto/record/resources.h"
 
-enum { QUEUE_PASS_COUNT_MAX = 32 };
+enum {
+    QUEUE_PASS_COUNT_MAX = 32,
+    // A frozen run waits for its next extra turn as long as it has been frozen before, within these bounds
+    QUEUE_EXTRA_WAIT_MS_MIN = 30 * 1000,
+    QUEUE_EXTRA_WAIT_MS_MAX = 5 * 60 * 1000,
+    QUEUE_EXTRA_DIVISOR = 10, // the turn lasts for this fraction of the wait
+};
 
 enum queue_kind { // kinds of resources
     QUEUE_SLOTS,
@@ -63,6 +73,11 @@ struct queue {
     // frees them.
     struct queue_gate *released;
     uint64_t ticket;
+    struct {
+        struct queue_entry *entry; // borrowed; the run that is having an extra turn, or NULL
+        uint64_t check_ms;         // no frozen run is due for one before this time
+        uint64_t not_before_ms;    // none begins before this time
+    } extra;
     // Earliest time at which a run may be started, frozen or thawed, or UINT64_MAX if not until the queue
     // changes
     uint64_t next_move_ms;
@@ -87,8 +102,6 @@ void queue_adopt(struct queue *queue, struct queue_entry *entry, uint64_t ran_ms
 // no resources, but the time still counts as waiting.
 void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue_gate *gate);
 void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms);
-// Moves a frozen entry to the front of the queue and exempts it from further preemption.
-void queue_expedite(struct queue *queue, struct queue_entry *entry);
 void queue_remove(struct queue *queue, struct queue_entry *entry); // frees a finished or cancelled entry
 
 // Starts, freezes or thaws the next entry and returns which of these it did. *ret_entry is already in its new

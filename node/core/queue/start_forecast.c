@@ -6,7 +6,7 @@ enum {
     // Limits the cost of a forecast: the number of simulated entries multiplied by the number of distinct
     // resource demands may not exceed this.
     LANE_WORK_MAX = 16 * FORECAST_COUNT_MAX,
-    FINE_FREEZE_COUNT = 1024, // the time slice is doubled after this many preemptions
+    FINE_FREEZE_COUNT = 1024, // the simulation becomes coarser after this many preemptions
 };
 
 struct sim {
@@ -29,21 +29,38 @@ static void add(struct sim *sim, struct forecast *forecast, const struct queue_e
     copy->owner = item;
 }
 
+// Notes which entry the resumed or started `entry` had to wait for. An extra turn does not end that wait.
+static void note_behind(const struct sim *sim, const struct queue_entry *entry)
+{
+    struct forecast_item *item = entry->owner;
+    const struct forecast_item *oldest = sim->queue.running[0]->owner;
+    if (item->entry->state == QUEUE_RUNNING || item->has_resumed)
+        return;
+    item->has_resumed = !entry->extra_end_ms;
+    if (!entry->extra_end_ms)
+        item->behind = sim->left;
+    else if (oldest != item)
+        item->behind = oldest->entry;
+}
+
 static void make_moves(struct sim *sim)
 {
     struct queue_entry *entry;
-    for (enum queue_move move; (move = queue_next(&sim->queue, sim->now_ms, &entry));) {
+    const struct queue_entry *extra = sim->queue.extra.entry;
+    for (enum queue_move move; (move = queue_next(&sim->queue, sim->now_ms, &entry));
+         extra = sim->queue.extra.entry) {
         struct forecast_item *item = entry->owner;
         if (move == QUEUE_START)
             item->start_ms = sim->now_ms;
-        bool is_next_turn = item->entry->state != QUEUE_RUNNING && entry->ran_ms == item->entry->ran_ms;
-        if (move != QUEUE_FREEZE && is_next_turn)
-            item->behind = sim->left;
-        if (move != QUEUE_FREEZE)
+        if (move != QUEUE_FREEZE) {
+            note_behind(sim, entry);
             continue;
-        sim->left = item->entry;
+        }
+        if (entry != extra)
+            sim->left = item->entry;
         if (++sim->freeze_count % FINE_FREEZE_COUNT == 0) {
-            sim->queue.choice.span_ms *= 2;
+            sim->queue.choice.span_ms *= sim->queue.choice.discipline->rotates ? 2 : 1;
+            sim->queue.extra.not_before_ms = UINT64_MAX;
             sim->is_guess = true;
         }
     }

@@ -2,7 +2,7 @@
 //
 // It simulates a copy of the queue with the real scheduling code and each run's expected duration. Only the
 // first FORECAST_COUNT_MAX waiting entries are simulated, or fewer if there are many different demands. Long
-// round-robin simulations use growing slices and are marked as guesses.
+// simulations use growing time slices, leave out extra turns, and are marked as guesses.
 #ifndef NODE_CORE_QUEUE_START_FORECAST_H
 #define NODE_CORE_QUEUE_START_FORECAST_H
 
@@ -15,6 +15,7 @@ struct forecast_item {
     const struct queue_entry *behind; // entry whose end or preemption lets this one run next, or NULL
     uint64_t start_ms;                // predicted monotonic start, or 0 if already started or unknown
     uint64_t end_ms;                  // predicted monotonic end, or 0 if unknown
+    bool has_resumed;                 // private: `behind` is final
     bool is_guess;                    // the prediction depends on an unknown duration
 };
 

@@ -132,15 +132,3 @@ void dispatch_run(struct schedule *schedule)
         predict(schedule);
     fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
 }
-
-// Resumes runs that have been frozen too long. With shortest-remaining-time-first scheduling, short runs
-// could otherwise starve a long one while it holds its resources.
-void dispatch_tick(struct schedule *schedule)
-{
-    for (size_t i = 0; schedule->jobs->queue.frozen_count && i < schedule->runs->count; i++) {
-        struct queue_entry *entry = schedule->runs->items[i]->entry;
-        if (entry->state == QUEUE_FROZEN && !entry->is_urgent &&
-            schedule->self->now_ms - entry->since_ms >= DISPATCH_FROZEN_MS_MAX)
-            queue_expedite(&schedule->jobs->queue, entry);
-    }
-}

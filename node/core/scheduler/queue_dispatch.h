@@ -14,8 +14,6 @@ struct schedule;
 enum {
     DISPATCH_STEP_COUNT = 1024, // maximum number of runs started, frozen or resumed while handling one event
     DISPATCH_FORECAST_MS = 100, // minimum interval between start-time forecasts
-    // A run that has been frozen this long is resumed and not frozen again
-    DISPATCH_FROZEN_MS_MAX = 3600 * 1000,
 };
 
 struct dispatch {
@@ -29,6 +27,5 @@ struct dispatch {
 void dispatch_init(struct schedule *schedule, const char *discipline);
 // Starts, freezes and resumes runs as the queue decides. Called after every event.
 void dispatch_run(struct schedule *schedule);
-void dispatch_tick(struct schedule *schedule); // called once per second
 
 #endif

@@ -117,7 +117,7 @@ class Queues(fleet_case.FleetCase):
         os.rename(os.path.join(self.fleet.keys, "root.key"), away)
         self.assertIn("no root key", self.one.run("queue", "--set", "sjf", status=fleet.FAILED).stderr)
         self.one.run("queue", "--set", "sjf", "--root", away)
-        fleet.wait_until(lambda: disciplines() == ["sjf", "fifo"], 30, "the later setting applies")
+        fleet.wait_until(lambda: disciplines() == ["sjf:5m", "fifo"], 30, "the later setting applies")
 
     def refusal(self, *options):
         return self.one.run("add", "big", *NEVER, *fleet.USER, *options, "--", "true", status=fleet.FAILED).stderr

@@ -107,7 +107,7 @@ class Queue(fleet_case.FleetCase):
     def test_unsupported_queue_options_are_refused(self):
         node = self.fleet.node("one")
         node.init()
-        for option, value, words in (("--queue", "lottery", "use fifo"), ("--queue", "sjf:1s", "only round-robin"),
+        for option, value, words in (("--queue", "lottery", "use fifo"), ("--queue", "fifo:1s", "only round-robin"),
                                      ("--queue", "round-robin:1ms", "10ms to 1h"), ("--slots", "0", "1 to 1024"),
                                      ("--resource", "gpu=1000000000000", "1 to 10000000"), ("--resource", "gpu", "like gpu=1")):
             output = node.run("agent", option, value, status=fleet.USAGE).stderr

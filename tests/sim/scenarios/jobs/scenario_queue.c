@@ -205,9 +205,9 @@ static void short_runs_do_not_starve_frozen_run(void **state)
                                                      .length_ms = 61000,
                                                      .busy = DEFINITION_BUSY_ALLOW,
                                                      .work = {"for=61000"}});
-    sim_run(sim, MINUTES(55));
+    sim_run(sim, MINUTES(15));
     assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
-    sim_run(sim, MINUTES(30));
+    sim_run(sim, MINUTES(45));
     assert_int_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, LEDGER_OK);
     scenario_end(sim);
 }

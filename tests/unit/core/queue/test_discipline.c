@@ -225,8 +225,8 @@ static void sjf_picks_the_shortest_waiting_job(void **state)
                                          {6,   5,    0,        9,    14,        0},
                                          {8,   2,    0,        1,    3,         0}, {0}};
     (void)state;
-    check(RULE(SJF, .span = 0), TEXTBOOK_DEFAULT, AT_ONCE, "D0 A3 C9 B16");
-    check(RULE(SJF, .span = 0), TEXTBOOK_MAY_PREEMPT, SPREAD, "A0 B3 E9 C11 D15");
+    check(RULE(SJF, .span = NO_AGEING), TEXTBOOK_DEFAULT, AT_ONCE, "D0 A3 C9 B16");
+    check(RULE(SJF, .span = NO_AGEING), TEXTBOOK_MAY_PREEMPT, SPREAD, "A0 B3 E9 C11 D15");
 }
 
 static void srtf_preempts_for_a_shorter_arrival(void **state)
@@ -242,8 +242,8 @@ static void srtf_preempts_for_a_shorter_arrival(void **state)
                                         {6,   5,    0,        9,    14,        0},
                                         {8,   2,    0,        0,    2,         0}, {0}};
     (void)state;
-    check(RULE(SRTF, .span = 0), TEXTBOOK_DEFAULT, FOUR, "A0 B1 D5 A10 C17");
-    check(RULE(SRTF, .span = 0), TEXTBOOK_DEFAULT, SPREAD, "A0 B3 C4 E8 B10 D15");
+    check(RULE(SRTF, .span = NO_AGEING), TEXTBOOK_DEFAULT, FOUR, "A0 B1 D5 A10 C17");
+    check(RULE(SRTF, .span = NO_AGEING), TEXTBOOK_DEFAULT, SPREAD, "A0 B3 C4 E8 B10 D15");
 }
 
 static void priority_orders_runs_and_preempts_only_if_allowed(void **state)
@@ -375,6 +375,8 @@ static void compare_many(enum textbook_rule rule, bool preempts)
     for (int i = 0; i < WORKLOAD_COUNT; i++) {
         load.rule = rule;
         load.span = rule == TEXTBOOK_PRIORITY && random_below(2) ? NO_AGEING : 1 + random_below(4);
+        if (rule == TEXTBOOK_SJF || rule == TEXTBOOK_SRTF) // the textbook has no ageing for these
+            load.span = NO_AGEING;
         make_workload(&load, preempts);
         textbook_play(&load, &permit_table);
         drive_queue(&load, i % 16 == 0, &ours);
@@ -409,8 +411,8 @@ static void discipline_text_round_trips(void **state)
 {
     static const char *const TEXTS[][2] = {
         {"fifo", "fifo"},
-        {"sjf", "sjf"},
-        {"srtf", "srtf"},
+        {"sjf", "sjf:5m"},
+        {"srtf:1m", "srtf:1m"},
         {"weighted", "weighted"},
         {"priority", "priority:30s"},
         {"priority:60m", "priority:1h"},
@@ -434,7 +436,7 @@ static void invalid_discipline_is_rejected_with_a_reason(void **state)
     static const char *const TEXTS[][2] = {
         {"", "unknown discipline"},        {"lifo", "unknown discipline"},
         {"fif", "unknown discipline"},     {"fifo ", "unknown discipline"},
-        {":1s", "unknown discipline"},     {"sjf:1s", "only round-robin"},
+        {":1s", "unknown discipline"},     {"fifo:1s", "only round-robin"},
         {"round-robin:", "10ms to 1h"},    {"round-robin:0s", "10ms to 1h"},
         {"round-robin:9ms", "10ms to 1h"}, {"priority:3600001ms", "10ms to 1h"},
         {"priority:1s:1s", "10ms to 1h"},  {"priority:99999999999999999999d", "10ms to 1h"},

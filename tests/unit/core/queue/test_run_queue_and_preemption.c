@@ -115,19 +115,52 @@ static void cpu_overcommit_does_not_freeze_runs_without_cpu(void **state)
     assert_int_equal(support_queue_settle(&queue, 0), 1);
 }
 
-static void expedited_run_goes_first_and_is_not_frozen_again(void **state)
+// The run that holds the slot cannot be frozen, and may be waiting for a lock of the frozen one.
+static void frozen_run_gets_extra_turns_as_predicted(void **state)
 {
+    static const uint64_t TURNS_MS[][2] = {{31000, 34000}, {64000, 67000}, {127000, 133000}};
+    CLEANUP(forecast_deinit) struct forecast forecast = {0};
     (void)state;
-    support_queue_init(&queue, "slots=1", "round-robin:1s");
-    struct queue_entry *first = ADD("", 0, LONG), *second = ADD("", 0, LONG);
-    ADD("", 0, LONG);
+    support_queue_init(&queue, "slots=1", "priority");
+    struct queue_entry *holder = ADD("", 0, .length_ms = 15000, .preemptible = DEFINITION_PREEMPTIBLE_YES);
     support_queue_settle(&queue, 0);
+    const struct queue_entry *waiter = ADD("", 1000, .length_ms = 3600000, .priority = 90);
     support_queue_settle(&queue, 1000);
-    queue_expedite(&queue, first);
-    support_queue_choose(&queue, "round-robin:500ms", 1000);
-    assert_move(1500, QUEUE_FREEZE, second);
-    assert_move(1500, QUEUE_THAW, first);
-    assert_move(50000, QUEUE_NONE, NULL);
+    forecast_init(&forecast, &queue, 1000);
+    assert_true(forecast.items[1].entry == holder && forecast.items[1].behind == waiter);
+    assert_int_equal(forecast.items[1].end_ms, 255000);
+    ADD("", 1000, LONG);
+    for (size_t i = 0; i < COUNT_OF(TURNS_MS); i++) {
+        assert_move(TURNS_MS[i][0] - 1, QUEUE_NONE, NULL);
+        assert_move(TURNS_MS[i][0], QUEUE_THAW, holder);
+        assert_move(TURNS_MS[i][1] - 1, QUEUE_NONE, NULL);
+        assert_move(TURNS_MS[i][1], QUEUE_FREEZE, holder);
+    }
+    assert_move(253000, QUEUE_THAW, holder);
+    assert_int_equal(queue_entry_left_ms(holder, 255000), 0);
+    queue_remove(&queue, holder);
+    assert_move(255000, QUEUE_NONE, NULL);
+}
+
+// The long run is 2^12 times as long as the others, which 12 steps of 5 minutes make up.
+static void short_runs_overtake_a_long_one_for_a_limited_time(void **state)
+{
+    static const char *const NAMES[] = {"sjf", "srtf"};
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++) {
+        uint64_t now_ms = 0;
+        queue_deinit(&queue);
+        support_queue_init(&queue, "slots=1", NAMES[i]);
+        const struct queue_entry *large = ADD("", 0, .length_ms = 4096000);
+        for (; now_ms < 3600000; now_ms += 1000) {
+            struct queue_entry *quick = ADD("", now_ms, .length_ms = 1000);
+            assert_move(now_ms, QUEUE_START, quick);
+            queue_remove(&queue, quick);
+        }
+        ADD("", now_ms, .length_ms = 1000);
+        assert_move(now_ms, QUEUE_START, large);
+        assert_move(now_ms, QUEUE_NONE, NULL);
+    }
 }
 
 static void changing_discipline_reorders_waiting_runs(void **state)
@@ -191,8 +224,9 @@ enum { RUN_COUNT_MAX = 64, KIND_COUNT = 5, PROCESSES = 2, GPU = 4 };
 
 static const char *const NAMES[KIND_COUNT] = {"slots", "cpu", "", "memory", "gpu"};
 static const char *const DISCIPLINES[] = {
-    "fifo", "priority:10ms", "round-robin:10ms", "round-robin:30ms", "srtf", "priority", "sjf", "weighted"};
-enum { FAIR_COUNT = 4 }; // the first this many DISCIPLINES prevent starvation even in a short run
+    "fifo",     "priority:10ms", "round-robin:10ms", "round-robin:30ms", "sjf:10ms", "srtf:10ms", "srtf",
+    "priority", "sjf",           "weighted"};
+enum { FAIR_COUNT = 6 }; // the first this many DISCIPLINES prevent starvation even in a short run
 
 static struct sim {
     uint64_t now_ms;
@@ -356,9 +390,6 @@ static void perturb(void)
     } else if (what < 6 && run->entry && run->state == QUEUE_WAITING) {
         queue_adopt(&queue, run->entry, random_below(200), sim.now_ms);
         run->state = QUEUE_RUNNING;
-    } else if (what < 9 && run->entry && run->state == QUEUE_FROZEN) {
-        queue_expedite(&queue, run->entry);
-        run->is_firm = true;
     }
 }
 
@@ -428,7 +459,8 @@ int main(void)
         TEST(cpu_demand_preempts_only_cpu_users),
         TEST(adopted_runs_are_frozen_until_the_rest_fits),
         TEST(cpu_overcommit_does_not_freeze_runs_without_cpu),
-        TEST(expedited_run_goes_first_and_is_not_frozen_again),
+        TEST(frozen_run_gets_extra_turns_as_predicted),
+        TEST(short_runs_overtake_a_long_one_for_a_limited_time),
         TEST(changing_discipline_reorders_waiting_runs),
         TEST(frozen_run_thaws_despite_many_waiting_for_its_gpu),
         TEST(overrun_doubles_the_estimate),
