@@ -61,6 +61,9 @@ static const struct command_option RUN[] = {
     {"env", "NAME=VALUE",
      .help = "set an environment variable for this run; requires permission to define the job",
      .is_repeatable = true},
+    {"data", "TEXT",
+     .help = "pass this to a job with an event trigger as if it were the event's data; requires "
+             "permission to define the job"},
     {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
     {"from", "TIME",
      .help = "backfill: instead of running now, run once for each past due time since TIME, in order"},

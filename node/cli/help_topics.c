@@ -72,13 +72,16 @@ static const struct command_option VARIABLES[] = {
              "member, file or news (an alert)"},
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; order for a manual run"},
+    {"KATYDID_OUTPUT",
+     .help = "a file for KEY=value lines, at most 4 KiB, that downstream jobs read with --input; it "
+             "is the inherited descriptor 100"},
     {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
      .heading = "Set for some runs"},
     {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},
     {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},
     {"KATYDID_EVENT_FROM", .help = "the operator or node that emitted the event"},
-    {"KATYDID_EVENT_DATA",
-     .help = "the event's data; not set with --stdin event or if the data contains a zero byte"},
+    {"KATYDID_EVENT_DATA", .help = "the data of the event or of `run --data`; not set with --stdin event or "
+                                   "if the data contains a zero byte"},
     {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
     {"KATYDID_FILE_CHANGE", .help = "create, change, remove or move, one line per file"},
     {"KATYDID_FILE_MORE", .help = "the number of changed files that did not fit in KATYDID_FILE"},

@@ -51,6 +51,8 @@ enum {
     LIMIT_CLAIM_COUNT_MAX = 60, // due times in one claim
     LIMIT_COMPARED_JOB_COUNT_MAX = 64,
     LIMIT_EVENT_DATA_SIZE_MAX = 4096,
+    LIMIT_VALUES_SIZE_MAX = 4096, // what one run writes to $KATYDID_OUTPUT
+    LIMIT_INPUT_COUNT_MAX = 32,
     LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events
     LIMIT_CHANGED_NAMES_SIZE_MAX = 4080,      // total size of the file names in one watcher report
     LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // total size of the file paths in KATYDID_FILE
@@ -83,6 +85,7 @@ enum {
     LIMIT_PARALLEL_COUNT_MAX = 64, // maximum concurrent runs of one job on one node
     LIMIT_GROUP_COUNT_MAX = 10000, // largest concurrency limit of a group
     LIMIT_PERMIT_COUNT_MAX = 256,  // maximum permits of a concurrency group that one node holds or requests
+    LIMIT_RATE_MAX = 7200,         // largest `rate` of a job, in starts per hour
     LIMIT_ATTEMPT_MAX = 64,
     // Maximum retries of one due time. Three attempts are reserved: the first one, and two reruns of a lost
     // run.

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec/wire.h"
+#include "proto/record/step_values.h"
 
 enum {
     RULE_MAX = FRAME_RULE_PENDING,
@@ -196,9 +197,15 @@ static void data(struct wire *wire, struct frame *frame)
     wire_rest(wire, &frame->data);
 }
 
+static void values(struct wire *wire, struct frame *frame)
+{
+    data(wire, frame);
+    wire_check(wire, frame->data.size <= LIMIT_VALUES_SIZE_MAX && !values_find_malformed(frame->data));
+}
+
 // ---- frames ----
 
-enum { PART_COUNT_MAX = 6 };
+enum { PART_COUNT_MAX = 7 };
 
 // The layout of each frame: its kind byte, followed by these fields in order.
 static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, struct frame *frame) = {
@@ -208,7 +215,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_NEED] = {record},
     [FRAME_STARTED] = {run, start, process},
     [FRAME_DENIED] = {run, start, rule, reason},
-    [FRAME_ENDED] = {run, start, reason, process, end, usage},
+    [FRAME_ENDED] = {run, start, reason, process, end, usage, values},
     [FRAME_FILE_CHANGED] = {start, name},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, consumed},

@@ -190,7 +190,7 @@ struct frame {
     uint16_t slots; // in a HELLO frame: maximum concurrent runs, or 0 if the journal cannot be written
     // The payload, which points into the encoded frame. For RECORD and PROOF it is a signed record. For ZONE
     // it is the zone file, or empty if there is none. For ENDED_ACK it is a list of run ids (see
-    // frame_acknowledged).
+    // frame_acknowledged). For ENDED it is the values for downstream jobs (proto/record/step_values.h).
     struct bytes data;
 };
 

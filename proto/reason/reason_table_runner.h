@@ -17,6 +17,12 @@
     ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
     ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
+    ROW(INPUT_MISSING, OTHER, "input {variable}: {job:job} wrote no value for {key} to $KATYDID_OUTPUT") \
+    ROW(INPUT_WITHOUT_UPSTREAM, OTHER, \
+        "input {variable}: this run was not started by {job:job}; give a value with --env") \
+    ROW(INPUT_NOT_PLAIN, OTHER, \
+        "input {variable}: the value from {job:job} starts with - or has special characters; add :raw to " \
+        "the input to accept it") \
     ROW(USER_NEEDS_ROOT, OTHER, \
         "user {user}: this agent was not started as root, so it cannot switch users") \
     ROW(LABELS_UNVERIFIED, OTHER, "this node's labels are not verified yet") \
@@ -184,6 +190,9 @@
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
+    ROW(VALUES_TOO_LARGE, OTHER, \
+        "wrote {size:number} bytes to $KATYDID_OUTPUT, but the limit is {limit:number}; pass a path instead") \
+    ROW(VALUES_MALFORMED, OTHER, "line {line:number} of $KATYDID_OUTPUT is not KEY=value in UTF-8") \
     ROW(TIME_LIMIT, OTHER, "time limit") \
     ROW(TIME_LIMIT_KILLED, OTHER, "time limit; killed after the grace period") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \

@@ -88,7 +88,8 @@ static void read_overrides(struct codec *codec, struct run_request *request)
     if (is_changed)
         request->action = RUN_REQUEST_RUN;
     codec_check(codec, is_changed == run_request_changes_command(request));
-    codec_check(codec, is_changed == (request->has_arguments || request->variable_count > 0));
+    codec_check(codec, is_changed ==
+                           (request->has_arguments || request->variable_count > 0 || request->data.size > 0));
     codec_check(codec, request->has_arguments || request->argument_count == 0);
     codec_check(codec, !is_changed || request->from_ms == 0);
     codec_check(codec, run_request_override_size(request) <= RUN_REQUEST_OVERRIDE_SIZE_MAX);
@@ -136,6 +137,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_INSTANT(12, struct run_request, from_ms),
     CODEC_INSTANT(13, struct run_request, until_ms),
     CODEC_WORD(14, struct run_request, user),
+    CODEC_BYTES(220, struct run_request, data, LIMIT_EVENT_DATA_SIZE_MAX),
     CODEC_ANY(15, struct run_request, has_arguments),
     CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,
                 RUN_REQUEST_OVERRIDE_SIZE_MAX),

@@ -71,6 +71,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     size_t argument_count;
     const char *const *variables; // "NAME=VALUE" entries that override the definition's
     size_t variable_count;
+    struct bytes data; // passed to the command like the data of an event
 };
 
 struct event_record { // kind 0x50: a custom event

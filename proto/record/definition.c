@@ -6,6 +6,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
 #include "proto/record/features.h"
+#include "proto/record/step_values.h"
 
 _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -143,13 +144,34 @@ static const struct codec_field VARIABLE_FIELDS[] = {
 };
 static const struct codec_record VARIABLE = {CODEC_ROWS(VARIABLE_FIELDS, struct definition_pair)};
 
+static bool definition_is_variable(const char *name)
+{
+    return *name && !strchr(name, '=') && !text_starts_with(name, "KATYDID_");
+}
+
+static void definition_check_input(struct codec *codec, void *out)
+{
+    const struct definition_input *input = out;
+    codec_check(codec, definition_is_variable(input->variable) && definition_is_pattern(input->job) &&
+                           values_is_key(bytes_of_text(input->key)));
+}
+
+static const struct codec_field INPUT_FIELDS[] = {
+    CODEC_TEXT(1, struct definition_input, variable, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(2, struct definition_input, job, NAME_JOB_SIZE - 1),
+    CODEC_TEXT(3, struct definition_input, key, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(4, struct definition_input, is_raw),
+};
+static const struct codec_record INPUT = {CODEC_ROWS(INPUT_FIELDS, struct definition_input),
+                                          .read = definition_check_input};
+
 // Checks that variable names are valid and distinct. KATYDID_ names are reserved, so that a command can trust
 // them.
 static void definition_check_environment(struct codec *codec, const struct definition *definition)
 {
     for (size_t i = 0; i < definition->environment_count; i++) {
         const char *key = definition->environment[i].key;
-        codec_check(codec, *key && !strchr(key, '=') && !text_starts_with(key, "KATYDID_"));
+        codec_check(codec, definition_is_variable(key));
         for (size_t k = 0; k < i; k++)
             codec_check(codec, strcmp(definition->environment[k].key, key) != 0);
     }
@@ -232,6 +254,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXT_OR_NULL(31, struct definition, shell, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_PARTS(34, struct definition, environment, environment_count, LIMIT_ENVIRONMENT_COUNT_MAX,
                 struct definition_pair, &VARIABLE),
+    CODEC_PARTS(221, struct definition, inputs, input_count, LIMIT_INPUT_COUNT_MAX, struct definition_input,
+                &INPUT),
     CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ANY(39, struct definition, event_input),
 
@@ -299,6 +323,15 @@ int64_t definition_catch_up_ms(const struct definition *definition, int64_t peri
     return definition->catch_up == DEFINITION_CATCH_UP_ALL
                ? DEFINITION_CATCH_UP_ALL_MS_DEFAULT
                : MIN_OF(period_ms, DEFINITION_CATCH_UP_MS_DEFAULT);
+}
+
+uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger)
+{
+    if (definition->rate)
+        return definition->rate;
+    if (!trigger->throttle_ms)
+        return DEFINITION_RATE_DEFAULT;
+    return (uint32_t)(3600 * UINT64_C(1000) / MAX_OF(trigger->throttle_ms, UINT64_C(1000))) + 1;
 }
 
 bool definition_allows_name(const struct definition *definition, const char *node)

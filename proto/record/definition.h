@@ -71,6 +71,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 // Catch-up window of `catch_up: all` without a duration: as far back as history is kept by default
 #define DEFINITION_CATCH_UP_ALL_MS_DEFAULT DEFINITION_KEEP_MS_DEFAULT
 #define DEFINITION_CATCH_UP_COUNT_MAX      256 // number of missed due times that `catch_up: all` runs
+#define DEFINITION_RATE_DEFAULT            60
 #define DEFINITION_PRIORITY_DEFAULT        50
 // Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
 // start a run that has waited a day.
@@ -116,6 +117,13 @@ struct definition_trigger {
 struct definition_pair {
     const char *key;
     const char *value;
+};
+
+struct definition_input { // passes a value of an upstream job (step_values.h) to the command
+    const char *variable;
+    const char *job; // "namespace/name"
+    const char *key;
+    bool is_raw; // accept a value that fails values_is_plain()
 };
 
 struct definition_blackout {
@@ -185,6 +193,9 @@ struct definition {
     // Environment variables. Keys are distinct, contain no '=' and do not start with KATYDID_.
     const struct definition_pair *environment;
     size_t environment_count;
+    // An entry in `environment` with the name of an input is the default for a missing value
+    const struct definition_input *inputs;
+    size_t input_count;
     const char *standard_input; // text for stdin, or NULL for /dev/null
     bool event_input; // pass the triggering event's data on stdin; cannot be combined with standard_input
 
@@ -226,6 +237,9 @@ uint32_t definition_parallel_count(const struct definition *definition);
 // Returns the catch-up window: how late a due time may still run, or 0 if the job never catches up.
 // `period_ms` is the interval of the schedule, or INT64_MAX for a trigger that has none.
 int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms);
+// Returns how many runs an event, membership or dependency trigger may start in an hour. For a dependency on
+// any of several jobs, the number applies to each of them.
+uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger);
 
 // Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
 bool definition_allows_name(const struct definition *definition, const char *node);

@@ -4,6 +4,7 @@
 
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/ledger_records.pb-c.h"
+#include "proto/record/step_values.h"
 
 _Static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -237,6 +238,8 @@ static void ledger_read_result(struct codec *codec, void *out)
     const Katydid__Ledger__Result *in = codec->message;
     struct ledger_result *result = out;
     ledger_check_range(codec, &result->occurrence, result->count, result->step_ms);
+    codec_check(codec,
+                !values_find_malformed(result->values) && (result->count == 1 || !result->values.size));
     result->late_ms = ledger_read_times(codec, in->late_ms, in->n_late_ms, result->count);
     result->took_ms = ledger_read_times(codec, in->took_ms, in->n_took_ms, result->count);
     if (result->count == 1)
@@ -288,6 +291,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID(15, struct ledger_result, definition),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
+    CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };
 static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledger_result),

@@ -143,7 +143,7 @@ static int check_main_option(const struct command_line *line, const struct job_f
 static int add_key(const struct command_line *line, const struct job_key *key, struct arena *arena,
                    struct job_file_node *map)
 {
-    if (key->option.argument && strcmp(key->option.argument, "K=V") == 0)
+    if (key->option.argument && strchr(key->option.argument, '='))
         return add_options_pairs(line, key->option.name, arena, map);
     struct job_file_node *node = value_of(line, key, arena);
     if (node && key->subkey && !(key->flags & JOB_KEY_REPLACES))

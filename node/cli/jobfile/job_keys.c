@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
 #include "node/cli/jobfile/yaml_writer.h"
@@ -180,6 +181,10 @@ const struct job_key job_keys[] = {
      OPTION("match", "due|latest",
             "which upstream runs count when waiting for all: `due` requires runs that were scheduled for "
             "the same time, `latest` uses the most recent run of each job", .default_text = "due")},
+    {"input", NULL, TYPE(ENVIRONMENT, LIMIT_INPUT_COUNT_MAX),
+     OPTION("input", "VAR=JOB.KEY", "set VAR to the value that the upstream job wrote to $KATYDID_OUTPUT as "
+            "KEY=value; with the suffix :raw, the value may contain any characters", REPEATABLE),
+     JOB_KEY_PER_JOB, .read = job_input_read, .print = job_input_print},
 
     {"boot", NULL, TYPE(TEXT, 0),
      OPTION("boot", NULL, "run when the machine has booted", .heading = "Node triggers"),
@@ -341,6 +346,9 @@ const struct job_key job_keys[] = {
     {"max_parallel", NULL, PLAIN(max_parallel),
      OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
             .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
+    {"rate", NULL, PLAIN(rate),
+     OPTION("rate", "N", "start at most N runs an hour for each event or member trigger and for each upstream job; "
+            "further runs wait", .default_text = "60, or what --throttle or the upstream schedule needs")},
     {"group", "name", JOB(NAME, group.name, 0),
      OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT},

@@ -4,6 +4,7 @@
 
 #include "crdt/directory_node.h"
 #include "crdt/scope_match.h"
+#include "node/calendar/due_times.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
 
@@ -26,6 +27,22 @@ static int read_variables(const struct command_line *line, struct run_options *s
     return COMMAND_DONE;
 }
 
+static int read_data(const struct command_line *line, const struct session *session,
+                     struct run_request *request)
+{
+    const char *text = command_line_find(line, "data");
+    if (!text)
+        return COMMAND_DONE;
+    request->data = bytes_of_text(text);
+    if (request->data.size > LIMIT_EVENT_DATA_SIZE_MAX)
+        return print_usage("--data is limited to %d bytes; store larger data where the job can fetch it",
+                           LIMIT_EVENT_DATA_SIZE_MAX);
+    if (!due_count_kind(&session->view.signed_.definition, DEFINITION_EVENT))
+        return print_usage("--data stands for the data of an event, but %s has no event trigger; use --env",
+                           name_short_job(session->view.job));
+    return COMMAND_DONE;
+}
+
 static bool are_utf8(const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -38,7 +55,7 @@ static int check_changes(const struct command_line *line, const struct run_reque
 {
     if (command_line_has(line, "from"))
         return print_usage(
-            "--from: a backfill always runs the job as it is defined; omit --env and replacement arguments");
+            "--from: a backfill always runs the job as it is defined; omit --env, --data and arguments");
     if (request->argument_count > RUN_REQUEST_ARGUMENT_COUNT_MAX)
         return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
                            request->argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX);
@@ -60,7 +77,8 @@ static int read_changes(const struct command_line *line, const struct session *s
     request->arguments = line->rest;
     request->argument_count = line->rest_count;
     RETURN_IF_ERROR(read_variables(line, storage, request));
-    if (!request->has_arguments && !request->variable_count)
+    RETURN_IF_ERROR(read_data(line, session, request));
+    if (!request->has_arguments && !request->variable_count && !request->data.size)
         return COMMAND_DONE;
     memcpy(request->user, definition->user, sizeof request->user);
     RETURN_IF_ERROR(check_changes(line, request));

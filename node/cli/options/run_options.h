@@ -1,4 +1,5 @@
-// run_options.h - parses the options of `run` that go into a run request: replacement arguments, --env and
+// run_options.h - parses the options of `run` that go into a run request: replacement arguments, --env,
+// --data and
 // --on.
 #ifndef NODE_CLI_OPTIONS_RUN_OPTIONS_H
 #define NODE_CLI_OPTIONS_RUN_OPTIONS_H

@@ -51,7 +51,8 @@ static bool is_uneventful(const struct ledger_result *result)
 {
     return result->status == LEDGER_OK && result->attempt == 1 && result->exit_code == 0 &&
            result->signal == 0 && result->output_bytes == 0 && hash_is_zero(&result->log) &&
-           !result->reason[0] && fits_distance(result->occurrence.due_ms, result->started_ms) &&
+           !result->reason[0] && !result->values.size &&
+           fits_distance(result->occurrence.due_ms, result->started_ms) &&
            fits_distance(result->started_ms, result->ended_ms);
 }
 

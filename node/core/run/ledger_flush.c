@@ -42,14 +42,17 @@ static const char *job_at(const struct batch *batch, size_t index)
 }
 
 // Returns how many items, from the start of the batch, fit in one record. A record goes to the replicas of
-// all jobs that it mentions, and the number of recipients is limited.
+// all jobs that it mentions, and the number of recipients is limited. So is the size of its results' values.
 static size_t count_fitting(struct runs *runs, const struct batch *batch)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX], own[REPLICATION_HOLDER_MAX];
     const char *last = "";
-    size_t holder_count = 0, count = 0;
+    size_t holder_count = 0, count = 0, values_size = 0;
     for (; count < MIN_OF(batch->items.count, (size_t)LIMIT_LEDGER_ITEM_COUNT_MAX); count++) {
         const char *job = job_at(batch, count);
+        values_size += batch->kind == ENVELOPE_RESULT ? batch->items.results[count].values.size : 0;
+        if (values_size > LIMIT_VALUES_SIZE_MAX)
+            return count;
         if (strcmp(job, last) == 0)
             continue;
         size_t own_count = replication_find_holders(runs->ledger, &job, 1, own), before = holder_count;

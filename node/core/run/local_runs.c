@@ -14,6 +14,7 @@
 static void run_free(struct run *run)
 {
     log_deinit(&run->log);
+    buffer_deinit(&run->values);
     free(run);
 }
 

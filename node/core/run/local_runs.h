@@ -58,6 +58,7 @@ struct run {
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
     struct frame ended;    // the ENDED or DENIED frame
+    struct buffer values;  // owned; the data of the ENDED frame
     uint64_t ended_now_ms; // monotonic time at which the run ended
     struct log log;
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet

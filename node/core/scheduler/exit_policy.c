@@ -66,6 +66,9 @@ static void set_result(struct run *run, enum ledger_status status, const char *r
 static void check_output(struct run *run)
 {
     bool is_ok = run->ended.status == LEDGER_OK;
+    const enum reason_code code = reason_code(run->ended.reason);
+    if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED)
+        return;
     if (log_has_match(&run->log, LOG_FAILURE))
         set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
     else if (log_has_match(&run->log, LOG_SUCCESS) && !is_ok)

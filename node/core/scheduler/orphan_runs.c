@@ -55,6 +55,8 @@ void orphans_replay_output(struct schedule *schedule)
 void orphans_deinit(struct orphans *orphans)
 {
     forget_output(orphans);
+    for (size_t i = 0; i < orphans->count; i++)
+        free((uint8_t *)(uintptr_t)orphans->items[i].data.data);
     free(orphans->items);
     *orphans = (struct orphans){0};
 }
@@ -80,7 +82,7 @@ bool orphans_hold(struct schedule *schedule, const struct frame *frame)
         return false;
     struct frame *kept = APPEND(orphans->items, orphans->count, orphans->capacity);
     *kept = *frame;
-    kept->data = (struct bytes){0};
+    kept->data.data = frame->data.size ? base_copy(frame->data.data, frame->data.size) : NULL;
     return true;
 }
 
@@ -95,6 +97,7 @@ void orphans_on_job(struct schedule *schedule, const struct job *job)
         }
         SORTED_REMOVE(orphans->items, orphans->count, i);
         run_events_frame(schedule, &frame);
+        free((uint8_t *)(uintptr_t)frame.data.data);
     }
 }
 

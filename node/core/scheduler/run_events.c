@@ -115,6 +115,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
     if (discard_if_premature(schedule, run, job))
         return;
     const struct reason reason = explain_result(schedule, job, run);
+    CLEANUP(buffer_deinit) struct buffer values = run->values; // the result outlives the run
+    run->values = (struct buffer){0};
     struct ledger_result result = {.occurrence = attempts_occurrence(run->job, run->incarnation, &key),
                                    .run = run->id,
                                    .attempt = run->attempt,
@@ -124,6 +126,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms,
                                    .exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code,
                                    .signal = ended->signal,
+                                   .values = buffer_view(&values),
                                    .output_bytes = run->log.offset,
                                    .log = run->log.last,
                                    .count = 1,
@@ -221,6 +224,7 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
 {
     run->ended = *frame;
     run->ended.data = (struct bytes){0};
+    buffer_add(&run->values, frame->data.data, frame->data.size);
     run->ended_now_ms = schedule->self->now_ms;
     run->state = RUN_ENDED;
 }

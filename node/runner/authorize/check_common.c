@@ -28,6 +28,13 @@ bool check_is_backfill(const struct check *check)
     return check->start->cause == FRAME_BACKFILL;
 }
 
+struct bytes check_event_data(const struct check *check)
+{
+    if (check->event)
+        return check->event->event.data;
+    return check->request ? check->request->request.data : (struct bytes){0};
+}
+
 uint32_t check_task_count(const struct check *check)
 {
     return MAX_OF(check->definition.fanout.count, 1U);

@@ -234,6 +234,7 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : results[0].job,
                           RATE_LIMIT_AFTER_PER_HOUR);
     check->upstream = proof;
+    check->upstream_count = count;
     check_use_own_series(check);
     return verify_upstream_time(check, ended_ms);
 }

@@ -247,18 +247,18 @@ static int rule_at_most_once(struct check *check)
     return 0;
 }
 
-static int rule_names(struct check *check)
+static int rule_environment(struct check *check)
 {
     for (size_t i = 0; i < check->definition.environment_count; i++)
         if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==
             0)
             return check_deny(check, REASON_VARIABLE_RESERVED, check->definition.environment[i].key);
-    return 0;
+    return check_inputs(check);
 }
 
 static int (*const RULES[])(struct check *check) = {
     rule_fresh, rule_definition, rule_permission,   rule_target,
-    check_due,  rule_capacity,   rule_at_most_once, rule_names,
+    check_due,  rule_capacity,   rule_at_most_once, rule_environment,
 };
 
 static int apply_rules(struct check *check, size_t first, size_t end)

@@ -9,7 +9,7 @@
 //    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was requested
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
-//    7 the job sets no reserved environment variable
+//    7 the job sets no reserved environment variable, and each of its inputs has an acceptable value
 // Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
 // checked before it (start_conditions.c).
 //
@@ -76,6 +76,7 @@ struct check {
     struct run_id run; // run id, or zero if the definition is unknown
     struct replay_guard_key key;
     const struct proofs_cause *upstream; // upstream results that trigger the run, or NULL
+    size_t upstream_count;               // how many of those results were verified
     struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
     const struct proofs_event *event;    // event that triggers the run, or NULL
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
@@ -135,6 +136,10 @@ int64_t check_wall_ms(const struct check *check);
 // If the start is for a run request, checks that its signer is authorized (runner rule 2) and merges its
 // arguments and variables into `definition`.
 int check_run_request(struct check *check);
+// Adds the job's inputs to the environment in `definition`, or denies the start (runner rule 7).
+int check_inputs(struct check *check);
+// Returns the data of the event that triggers the run, or the data that a manual run passes in its place.
+struct bytes check_event_data(const struct check *check);
 int check_due(struct check *check); // Checks that the run is really due or was requested (runner rule 4).
 // Checks that the event behind a non-calendar trigger really occurred and is recent (runner rule 4).
 int check_event(struct check *check, const struct definition_trigger *trigger);

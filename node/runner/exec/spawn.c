@@ -46,6 +46,7 @@ enum stage {
 struct child_state {
     const struct spawn_request *request;
     int input, output, errors; // the child's descriptors; input is -1 for /dev/null
+    int values;                // 0 for none
     int cgroup;                // descriptor of cgroup.procs, or -1 if none
     const char *home;
     struct parent_death parent_death;
@@ -170,6 +171,7 @@ IN_CHILD static bool unshare_files(struct child_state *child)
     int last = child->input;
     last = child->output > last ? child->output : last;
     last = child->errors > last ? child->errors : last;
+    last = child->values > last ? child->values : last;
     if (syscall(SYS_close_range, (unsigned)last + 1, ~0u, UNSHARE) != 0 && unshare(CLONE_FILES) != 0)
         return fail(child, STAGE_SETUP);
     return true;
@@ -182,8 +184,13 @@ IN_CHILD static bool open_files(struct child_state *child)
     int input = child->input >= 0 ? child->input : open("/dev/null", O_RDONLY);
     if (input < 0 || dup2(input, STDIN_FILENO) < 0)
         return fail(child, STAGE_INPUT);
+    // dup2 leaves close-on-exec set if the descriptor has that number already.
+    if (child->values &&
+        (dup2(child->values, SPAWN_VALUES_FD) < 0 || syscall(SYS_fcntl, SPAWN_VALUES_FD, F_SETFD, 0) != 0))
+        return fail(child, STAGE_SETUP);
     // All other descriptors should be close-on-exec. Close them anyway, in case a library leaked one.
-    syscall(SYS_close_range, 3u, ~0u, 0u);
+    syscall(SYS_close_range, 3u, SPAWN_VALUES_FD - 1u, 0u);
+    syscall(SYS_close_range, SPAWN_VALUES_FD + (child->values ? 1u : 0u), ~0u, 0u);
     if (child->request->gets_own_program && open("/proc/self/exe", O_PATH) != 3)
         return fail(child, STAGE_SETUP);
     return true;
@@ -425,6 +432,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                                 .home = account_work_dir(request->account),
                                 .output = pipes->output[1],
                                 .errors = pipes->errors[1],
+                                .values = pipes->values,
                                 .parent_death = pipes->parent_death,
                                 .parent = getpid(),
                                 .is_root = geteuid() == 0};

@@ -26,6 +26,9 @@
 #include "proto/record/definition_options.h"
 
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
+// The descriptor and path of $KATYDID_OUTPUT. The number is above those that scripts and shells choose.
+#define SPAWN_VALUES_FD   100
+#define SPAWN_VALUES_PATH "/proc/self/fd/100"
 
 struct spawn_limits {     // a zero field means no limit
     struct cgroup cgroup; // cgroup to start in
@@ -64,6 +67,7 @@ struct spawn_diagnosis {
 struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec
     int output[2];
     int errors[2];
+    int values; // borrowed; the file that the command gets as SPAWN_VALUES_FD, or 0 for none
     struct parent_death parent_death; // borrowed; if zeroed, the command dies with the spawning thread
 };
 

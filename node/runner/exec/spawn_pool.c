@@ -14,6 +14,7 @@
 
 // Stack size of a spawn thread. Only sanitizer builds need this much; unused pages cost no memory.
 enum { STACK_SIZE = 512 * 1024 };
+enum { LOW_COUNT = 3 }; // for standard output, standard error and the values file
 
 struct spawn_pool_item {
     struct spawn_pool *pool;
@@ -39,8 +40,9 @@ struct spawn_pool {
     uint64_t progress_ms; // when a thread last picked up a request or was created
     // Descriptor of /dev/null; it is duplicated onto the descriptor numbers in `low` to keep them reserved
     int null;
-    int low[SPAWN_POOL_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
-    size_t low_count;             // number of descriptor pairs in `low` not yet assigned to a thread
+    int low[SPAWN_POOL_COUNT]
+           [LOW_COUNT]; // owned; low descriptor numbers reserved for each initial thread's pipes
+    size_t low_count;   // number of rows of `low` not yet assigned to a thread
     bool is_closing;
     bool is_ready; // the `ready` eventfd has been signaled
     int ready;
@@ -94,6 +96,8 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
     spawn_close_writers(pipes);
     pipes->output[1] = low[0];
     pipes->errors[1] = low[1];
+    if (pipes->values && dup3(pipes->values, low[2], O_CLOEXEC) >= 0)
+        pipes->values = low[2];
 }
 
 // Closes the write ends of a command's output pipes. If they used reserved descriptor numbers, points those
@@ -102,7 +106,7 @@ static void release_pipes(const struct spawn_pool *pool, const struct spawn_pipe
 {
     if (!low || pipes->output[1] != low[0])
         spawn_close_writers(pipes);
-    for (int i = 0; low && i < 2; i++)
+    for (int i = 0; low && i < LOW_COUNT; i++)
         (void)dup3(pool->null, low[i], O_CLOEXEC);
 }
 
@@ -169,7 +173,7 @@ static int open_low(struct spawn_pool *pool)
 {
     pool->null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (; pool->null >= 0 && pool->low_count < SPAWN_POOL_COUNT; pool->low_count++)
-        for (int i = 0; i < 2; i++)
+        for (int i = 0; i < LOW_COUNT; i++)
             if ((pool->low[pool->low_count][i] = fcntl(pool->null, F_DUPFD_CLOEXEC, 0)) < 0)
                 return -1;
     return pool->null;
@@ -178,7 +182,7 @@ static int open_low(struct spawn_pool *pool)
 static void close_low(const struct spawn_pool *pool)
 {
     for (size_t i = 0; i < SPAWN_POOL_COUNT; i++)
-        for (int k = 0; k < 2; k++)
+        for (int k = 0; k < LOW_COUNT; k++)
             if (pool->low[i][k] > 0)
                 close(pool->low[i][k]);
     if (pool->null >= 0)

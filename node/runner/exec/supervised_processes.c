@@ -10,6 +10,7 @@
 #include "node/os/file.h"
 #include "node/runner/exec/background_processes.h"
 #include "proto/reason/reason.h"
+#include "proto/record/step_values.h"
 
 bool processes_keeps_background(const struct processes_run *run)
 {
@@ -22,6 +23,21 @@ static void close_pipes(struct processes_run *run)
         background_drain(run->output, run->errors);
     file_close_fd(&run->output);
     file_close_fd(&run->errors);
+}
+
+static void close_values_file(struct processes_run *run)
+{
+    if (run->values_file)
+        close(run->values_file);
+    run->values_file = 0;
+}
+
+static void run_free(struct processes_run *run)
+{
+    close_pipes(run);
+    close_values_file(run);
+    buffer_deinit(&run->values);
+    free(run);
 }
 
 bool processes_close_silent(struct processes_run *run)
@@ -37,10 +53,9 @@ bool processes_close_silent(struct processes_run *run)
 void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
-        close_pipes(processes->items[i]);
         parent_death_close(&processes->items[i]->parent_death);
         run_limits_deinit(&processes->items[i]->limits, &processes->shared);
-        free(processes->items[i]);
+        run_free(processes->items[i]);
     }
     free(processes->items);
     run_limits_close_shared(&processes->shared);
@@ -107,6 +122,7 @@ static void remove_live(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_job;
     *link = run->next_by_job;
     processes->live_count--;
+    close_values_file(run);
     parent_death_close(&run->parent_death);
 }
 
@@ -114,6 +130,8 @@ struct processes_run *processes_add(struct processes *processes, const struct pr
 {
     GROW(processes->items, processes->count + 1, processes->capacity);
     struct processes_run *copy = base_copy(run, sizeof *run);
+    buffer_add(&copy->values, run->frame.data.data, run->frame.data.size);
+    copy->frame.data = buffer_view(&copy->values);
     copy->index = processes->count;
     copy->next_by_id = processes->by_id[copy->id.b[0]];
     processes->by_id[copy->id.b[0]] = copy;
@@ -135,8 +153,7 @@ void processes_remove(struct processes *processes, struct processes_run *run)
     struct processes_run *last = processes->items[--processes->count];
     processes->items[run->index] = last;
     last->index = run->index;
-    close_pipes(run);
-    free(run);
+    run_free(run);
 }
 
 static void discard_from(int descriptor, uint64_t until, uint64_t *consumed)
@@ -218,6 +235,29 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
+// Moves what the command wrote to $KATYDID_OUTPUT into its result. Invalid content is left out, and fails a
+// run that would otherwise have succeeded.
+static void collect_values(struct processes_run *run)
+{
+    uint8_t memory[LIMIT_VALUES_SIZE_MAX + 1];
+    const ssize_t size = run->values_file ? pread(run->values_file, memory, sizeof memory, 0) : 0;
+    if (size <= 0)
+        return;
+    const size_t line = values_find_malformed(bytes_of(memory, (size_t)size));
+    if (size <= LIMIT_VALUES_SIZE_MAX && !line) {
+        buffer_add(&run->values, memory, (size_t)size);
+        run->frame.data = buffer_view(&run->values);
+    } else if (run->frame.status == LEDGER_OK) {
+        const struct reason reason =
+            size > LIMIT_VALUES_SIZE_MAX
+                ? reason_make(REASON_VALUES_TOO_LARGE, (int64_t)lseek(run->values_file, 0, SEEK_END),
+                              LIMIT_VALUES_SIZE_MAX)
+                : reason_make(REASON_VALUES_MALFORMED, line);
+        run->frame.status = LEDGER_FAILED;
+        reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
+    }
+}
+
 static uint64_t milliseconds(struct timeval time)
 {
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
@@ -240,6 +280,7 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     processes_end_frozen_time(run, end->now_ms);
     processes_add_usage(run, &end->usage);
     set_outcome(run, end->status, &run->frame);
+    collect_values(run);
     run_limits_report(&run->limits, &processes->shared, &run->frame);
     if (processes_keeps_background(run))
         run_limits_release(&run->limits, &processes->shared);

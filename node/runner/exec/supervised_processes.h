@@ -60,6 +60,8 @@ struct processes_run {
     pid_t pid;                        // 0 before the command starts and after it ends
     // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner
     int output, errors;
+    int values_file;      // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
+    struct buffer values; // owned; what `frame.data` points to
     struct parent_death parent_death; // owned; closed once the run has ended
     uint64_t consumed[2];             // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;
@@ -99,7 +101,8 @@ struct processes_run *processes_find(const struct processes *processes, const st
 struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid);
 size_t processes_count_live(const struct processes *processes, const struct hash *job);
 
-// Adds a copy of `run` to the table, takes ownership of its descriptors, and returns the copy.
+// Adds a copy of `run` to the table, takes ownership of its descriptors, and returns the copy. The data of
+// the frame is copied too.
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
 // Removes and frees an ended run. Call once its result is acknowledged.
 void processes_remove(struct processes *processes, struct processes_run *run);

@@ -33,7 +33,7 @@ static void send_run(struct runner *runner, struct processes_run *run)
     }
 }
 
-// Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs four
+// Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs five
 // descriptors in the runner, plus two while it is being spawned.
 static uint16_t count_slots(const struct runner *runner)
 {
@@ -42,7 +42,7 @@ static uint16_t count_slots(const struct runner *runner)
         return 0;
     rlim_t available =
         limit.rlim_cur > 2 * OTHER_FILE_COUNT ? limit.rlim_cur - OTHER_FILE_COUNT : OTHER_FILE_COUNT;
-    return (uint16_t)MIN_OF(available / 6, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
+    return (uint16_t)MIN_OF(available / 7, (rlim_t)LIMIT_RUNNING_COUNT_MAX);
 }
 
 // Sends HELLO, the first frame to a new network process. It is sent again when the slot count changes.

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
@@ -16,7 +17,7 @@ static struct bytes input_of(const struct check *check)
 {
     if (check->definition.standard_input)
         return bytes_of_text(check->definition.standard_input);
-    return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
+    return check->definition.event_input ? check_event_data(check) : (struct bytes){0};
 }
 
 // Sets KATYDID_PROGRAM and KATYDID_DIR for a job that delivers alerts, because such a job runs katydid to
@@ -37,6 +38,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
+    environment_set(&environment, "KATYDID_OUTPUT", SPAWN_VALUES_PATH);
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
         set_channel_variables(runner, &environment);
@@ -115,16 +117,27 @@ static void fail_run(struct runner *runner, struct processes_run *run, const cha
     start_ended(runner, processes_add(&runner->processes, run));
 }
 
+// Creates the file behind $KATYDID_OUTPUT. It is a memfd that the command inherits, so that the runner never
+// opens a path that the job's user controls. Returns false and sets errno on failure.
+static bool open_values_file(struct processes_run *run)
+{
+    const int file = file_open_memfd((struct bytes){0}, false);
+    run->values_file = MAX_OF(file, 0);
+    return file >= 0;
+}
+
 static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct spawn_pipes pipes;
     if (check->user_error) {
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
-    } else if (!parent_death_open(&run->parent_death) || !spawn_open_pipes(&pipes)) {
+    } else if (!parent_death_open(&run->parent_death) || !open_values_file(run) ||
+               !spawn_open_pipes(&pipes)) {
         const char *why = strerror(errno);
         parent_death_close(&run->parent_death);
         fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
     } else {
+        pipes.values = run->values_file;
         pipes.parent_death = run->parent_death;
         run->output = pipes.output[0];
         run->errors = pipes.errors[0];

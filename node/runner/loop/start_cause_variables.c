@@ -10,6 +10,7 @@
 //     event   KATYDID_EVENT          namespace/name
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
+//     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
 //     member  KATYDID_MEMBER         the node's name
 //             KATYDID_MEMBER_CHANGE  join, leave or dead
 //     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
@@ -153,14 +154,20 @@ static void add_event(struct environment *environment, const struct check *check
 {
     const struct event_record *event = &check->event->event;
     char name[NAME_JOB_SIZE];
-    struct buffer data = {0};
     name_join_job(event->namespace_name, event->name, name);
     environment_set(environment, "KATYDID_EVENT", name);
     environment_set(environment, "KATYDID_EVENT_FROM", signer_of(check));
-    if (check->definition.event_input || (event->data.size && memchr(event->data.data, 0, event->data.size)))
+}
+
+static void add_event_data(struct environment *environment, const struct check *check)
+{
+    const struct bytes data = check_event_data(check);
+    struct buffer text = {0};
+    if (check->definition.event_input ||
+        (data.size ? memchr(data.data, 0, data.size) != NULL : !check->event))
         return;
-    buffer_add(&data, event->data.data, event->data.size);
-    set_text(environment, "KATYDID_EVENT_DATA", &data);
+    buffer_add(&text, data.data, data.size);
+    set_text(environment, "KATYDID_EVENT_DATA", &text);
 }
 
 static void add_shard(struct environment *environment, struct spread_task part)
@@ -189,6 +196,7 @@ void start_cause_describe(const struct check *check, struct environment *environ
         add_shard(environment, check->start->task);
     if (check->event)
         add_event(environment, check);
+    add_event_data(environment, check);
     if (check->member) {
         environment_set(environment, "KATYDID_MEMBER", check->member->name);
         environment_set(environment, "KATYDID_MEMBER_CHANGE",

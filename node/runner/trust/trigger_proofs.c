@@ -6,8 +6,11 @@
 
 static void cause_deinit(struct proofs_cause *cause)
 {
-    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
+    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++) {
+        if (cause->results[i])
+            buffer_deinit(&cause->results[i]->values);
         free(cause->results[i]);
+    }
 }
 
 void proofs_deinit(struct proofs *proofs)
@@ -107,6 +110,7 @@ void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t 
     assert(index < LIMIT_UPSTREAM_COUNT_MAX);
     if (!item->results[index])
         item->results[index] = base_alloc(1, sizeof *item->results[index]);
+    buffer_deinit(&item->results[index]->values);
     *item->results[index] = *result;
     item->results[index]->upstream.job = NULL;
 }

@@ -42,6 +42,7 @@ struct proofs_result {
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
     // above.
     struct upstream_result upstream;
+    struct buffer values; // owned; what the run wrote to $KATYDID_OUTPUT
 };
 
 struct proofs_cause {
@@ -69,6 +70,7 @@ struct proofs_cause *proofs_find_cause(const struct proofs *proofs, const struct
 // Stores a run request and takes ownership of its arena. Does neither if the request is already stored.
 void proofs_add_request(struct proofs *proofs, struct proofs_request *request);
 void proofs_add_event(struct proofs *proofs, const struct proofs_event *event); // copies the data
+// Takes ownership of the result's values.
 void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t index,
                        const struct proofs_result *result);
 

@@ -297,8 +297,10 @@ static struct proofs_result result_of(const struct event_row *row)
                                                 .status = row_status(row),
                                                 .ended_ms = row_written_ms(row)}};
     memcpy(result.job, occurrence->job, sizeof result.job);
-    if (row->kind == EVENT_ROW_RESULT)
+    if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
+        buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);
+    }
     return result;
 }
 

@@ -97,6 +97,7 @@ static void run_section(struct wire *wire, struct processes_run *run)
     wire_bool(wire, &run->has_success_codes);
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
+    WIRE_NUMBER(wire, run->values_file, 4);
 }
 
 static void watch_section(struct wire *wire, struct watchers_item *item)
@@ -245,7 +246,8 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
     keep_open(own, COUNT_OF(own), is_kept);
     for (size_t i = 0; i < state->processes->count; i++) {
         const struct processes_run *run = state->processes->items[i];
-        const int ends[] = {run->output, run->errors, run->parent_death.ends[0], run->parent_death.ends[1]};
+        const int ends[] = {run->output, run->errors, run->values_file, run->parent_death.ends[0],
+                            run->parent_death.ends[1]};
         keep_open(ends, COUNT_OF(ends), is_kept);
     }
     for (size_t i = 0; i < state->watchers->count; i++)

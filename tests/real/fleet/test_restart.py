@@ -100,7 +100,7 @@ class Restart(fleet_case.FleetCase):
         self.assertEqual(self.ended("limited")[0]["outcome"], "timeout")
         self.begin("later", "ls /proc/$$/fd")
         self.ended("later")
-        self.assertEqual(self.one.run("logs", "later").stdout.split(), ["0", "1", "2"])
+        self.assertEqual(self.one.run("logs", "later").stdout.split(), ["0", "1", "100", "2"])
         self.assertIn("already running", self.one.run("agent", status=fleet.FAILED).stderr)
         self.assertTrue(processes.is_running(int(lines_of(doomed)[0])))
         self.one.kill_runner()  # also waits for all descendants to exit

@@ -3,7 +3,7 @@ import fleet
 import fleet_case
 
 OPEN_FILES = 256
-JOBS = 45  # only 32 can run at once
+JOBS = 45  # only 18 can run at once
 
 
 class FewFiles(fleet_case.FleetCase):

@@ -1,0 +1,106 @@
+# test_step_values.py - values pass from $KATYDID_OUTPUT to the inputs of downstream jobs.
+import os
+import signal
+
+import fleet
+import fleet_case
+
+NEVER = ("--at", "in 5h")
+
+
+class StepValues(fleet_case.FleetCase):
+    def written(self, name="out"):
+        try:
+            with open(self.fleet.path(name)) as file:
+                return file.read().splitlines()
+        except FileNotFoundError:
+            return []
+
+    def note(self, text, name="out"):
+        return ("--shell", f'echo "{text}" >> {self.fleet.path(name)}')
+
+    def last(self, node, job):
+        row = fleet.wait_until(lambda: node.ended(job), 30, f"{job} has ended")[0]
+        return row["outcome"], row["reason_code"]
+
+    def test_bad_values_get_one_outcome(self):
+        one = self.fleet.first_node()
+        for job, text, code in (("large", "yes a=1 | head -c 1000000", "values_too_large"),
+                                ("malformed", "echo a=1; echo word", "values_malformed")):
+            one.add(job, *NEVER, "--success-pattern", "done", "--shell", f"({text}) > $KATYDID_OUTPUT; echo done")
+            self.assertEqual(one.ask("run", job, "--wait", status=fleet.FAILED)["reason_code"], code)
+        one.add("up", *NEVER, "--shell", "echo 'text=$(id) -x' >> $KATYDID_OUTPUT")
+        one.add("missing", "--after", "up", "--input", "V=up.other", *self.note("missing $V"))
+        one.add("special", "--after", "up", "--input", "V=up.text", *self.note("special $V"))
+        one.add("raw", "--after", "up", "--input", "V=up.text:raw", "--input", "W=up.other", "--env", "W=default",
+                *self.note("$V $W"))
+        one.run("run", "up", "--wait")
+        self.assertEqual([self.last(one, job) for job in ("missing", "special")],
+                         [("denied", "input_missing"), ("denied", "input_not_plain")])
+        self.assertEqual(self.last(one, "raw")[0], "ok")
+        self.assertEqual(one.ask("run", "missing", "--wait", status=fleet.FAILED)["reason_code"], "input_without_upstream")
+        one.run("run", "missing", "--wait", "--env", "V=given")
+        self.assertEqual(self.written(), ["$(id) -x default", "missing given"])
+
+        for value, words in (("V=other.key", "not an upstream job"), ("V=up", "JOB.KEY"), ("KATYDID_V=up.a", "KATYDID_")):
+            self.assertIn(words, one.run("set", "raw", "--input", value, status=fleet.USAGE).stderr)
+        one.run("set", "raw", "--unset", "input.W")
+        exported = one.run("export").stdout
+        self.assertRegex(exported, r"input:\s+V: .?up.text:raw.?\n    [a-z]")
+        self.assertNotRegex(one.run("apply", "-", stdin=exported).stdout, "(?m)^changed")
+
+    def test_values_reach_a_join_across_retries_and_nodes(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "two is online")
+        one.add("start", *NEVER, "--", "true")
+        one.add("a", "--after", "start", "--node", "two", "--retry", "1", "--shell",
+                "echo try$KATYDID_ATTEMPT=x >> $KATYDID_OUTPUT; echo n=$KATYDID_ATTEMPT >> $KATYDID_OUTPUT; "
+                "[ $KATYDID_ATTEMPT = 2 ]")
+        one.add("b", "--after", "start", "--node", "one", "--shell", "echo n=b > $KATYDID_OUTPUT")
+        one.add("join", "--after", "a", "--after", "b", "--input", "A=a.n", "--input", "B=b.n", "--input", "OLD=a.try1",
+                "--env", "OLD=none", "--spread", "2", *self.note("$A $B $OLD $KATYDID_NODE"))
+        one.run("run", "start")
+        fleet.wait_until(lambda: len(self.written()) == 2, 60, "the join has run on both nodes")
+        self.assertEqual(sorted(self.written()), ["2 b none one", "2 b none two"])
+
+    def test_quiet_frequent_job_passes_each_value(self):
+        one = self.fleet.first_node()
+        one.add("down", "--after", "tick", "--input", "DUE=tick.due", *self.note("$DUE $KATYDID_UPSTREAM_DUE"))
+        one.add("tick", "--every", "1s", "--shell", "echo due=$KATYDID_DUE > $KATYDID_OUTPUT")
+        fleet.wait_until(lambda: len(self.written()) >= 3, 30, "three values have passed")
+        for line in self.written()[:3]:
+            self.assertEqual(*line.split())
+
+    def test_values_survive_a_hot_upgrade_and_the_network_process(self):
+        one = self.fleet.first_node()
+        go = self.fleet.path("go")
+        one.add("up", *NEVER, "--shell", f"echo a=before >> $KATYDID_OUTPUT; touch {go}.started; "
+                f"until [ -e {go} ]; do sleep 0.1; done; echo b=after >> $KATYDID_OUTPUT; touch {go}.ended")
+        one.add("down", "--after", "up", "--input", "A=up.a", "--input", "B=up.b", *self.note("$A $B"))
+        one.run("run", "up")
+        fleet.wait_until(lambda: os.path.exists(go + ".started"), 30, "up has started")
+        one.run("restart")
+        network = one.network_process()
+        os.kill(network, signal.SIGSTOP)
+        open(go, "w").close()
+        fleet.wait_until(lambda: os.path.exists(go + ".ended"), 30, "up has ended")
+        os.kill(network, signal.SIGKILL)
+        self.assertEqual(fleet.wait_until(self.written, 60, "down has run"), ["before after"])
+
+    def test_manual_run_passes_data_like_an_event(self):
+        one = self.fleet.first_node()
+        one.add("variable", "--event", "deploy", *self.note("$KATYDID_EVENT_DATA"))
+        one.add("input", "--event", "deploy", "--stdin", "event", *self.note("$(cat)"))
+        one.add("plain", *NEVER, "--", "true")
+        one.run("run", "variable", "--data", "v1", "--wait")
+        one.run("run", "input", "--data", "v2", "--wait")
+        self.assertEqual(self.written(), ["v1", "v2"])
+        self.assertIn("no event trigger", one.run("run", "plain", "--data", "x", status=fleet.USAGE).stderr)
+        self.assertIn("4096", one.run("run", "input", "--data", "x" * 4097, status=fleet.USAGE).stderr)
+        key = one.operator("carol", "--action", "trigger")
+        self.assertIn("`define`", one.run("--operator", key, "run", "input", "--data", "x", status=fleet.FAILED).stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
