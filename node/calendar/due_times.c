@@ -34,7 +34,10 @@ bool due_needs_clock(const struct definition_trigger *trigger)
 
 bool due_needs_zone(const struct definition *definition)
 {
-    bool needs = due_count_kind(definition, DEFINITION_CRON) > 0;
+    bool needs = false;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        needs |= definition->triggers[i].kind == DEFINITION_CRON ||
+                 (definition->triggers[i].kind == DEFINITION_AFTER && definition->triggers[i].expression);
     for (size_t i = 0; i < definition->blackout_count; i++)
         needs |= definition->blackouts[i].expression != NULL;
     return needs;

@@ -34,7 +34,8 @@ size_t due_count_kind(const struct definition *definition, enum definition_trigg
 // Returns true if the trigger needs a correct wall clock. `cron` and `at` triggers do; intervals do not.
 bool due_needs_clock(const struct definition_trigger *trigger);
 
-// Returns true if the job's time zone matters, that is, if it has a cron trigger or a recurring blackout.
+// Returns true if the job's time zone matters, that is, if a trigger, window or blackout has a cron
+// expression.
 bool due_needs_zone(const struct definition *definition);
 
 // Finds the first due time after `after_ms`. Returns false if there is none.

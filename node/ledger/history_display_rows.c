@@ -109,6 +109,8 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
 {
     const struct ledger_skip *skip = &row->is.skip;
     struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
+    if (ledger_root_is_zero(&due->root))
+        due->root = skip->root;
     if (skip->status < due->skip)
         return;
     due->skip_holders = skip->status > due->skip ? holder : due->skip_holders | holder;
@@ -127,7 +129,10 @@ void history_row(struct history *history, const struct event_row *row, const str
     uint64_t holder = bit_of(history, source);
     struct row_run named;
     for (uint32_t i = 0; row_run(row, i, &named); i++) {
-        struct history_run *run = run_of(due_of(history, row_occurrence(row), named.due_ms, 1), &named);
+        struct history_item *due = due_of(history, row_occurrence(row), named.due_ms, 1);
+        struct history_run *run = run_of(due, &named);
+        if (ledger_root_is_zero(&due->root))
+            due->root = row->kind == EVENT_ROW_CLAIM ? row->is.claim.root : row->is.result.root;
         if (row->kind == EVENT_ROW_CLAIM)
             apply_claim(run, row, holder);
         else

@@ -43,6 +43,7 @@ struct history_item {
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct attempts_key key;
+    struct ledger_root root;  // as stored in its records; see ledger_root_of()
     struct history_run *runs; // owned, sorted by attempt, then run id
     size_t run_count, run_capacity;
     enum ledger_status skip; // status of the skip record, or LEDGER_OPEN if there is none

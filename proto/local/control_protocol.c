@@ -159,6 +159,8 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(18, struct control_run, output_bytes),
     CODEC_NUMBER(19, struct control_run, trigger, 0, UINT16_MAX),
     CODEC_ID_OR_ZERO(20, struct control_run, cause),
+    CODEC_ANY(210, struct control_run, root.time_ms),
+    CODEC_ID_OR_ZERO(211, struct control_run, root.cause),
     CODEC_ANY(21, struct control_run, step_ms),
     CODEC_TEXT(22, struct control_run, trigger_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(23, struct control_run, jitter_ms),

@@ -247,6 +247,7 @@ struct control_run {
     // The trigger as text; "" for a manual run, or if the job's schedule has since been replaced
     const char *trigger_text;
     struct hash cause;
+    struct ledger_root root; // of the first run, if this row covers several
     struct ledger_usage usage;
     // For fan-out runs (proto/record/spread_settings.h):
     uint32_t task_count;   // number of known tasks if the run is split into shards or over nodes, otherwise 0

@@ -69,6 +69,11 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
         break;
     case DEFINITION_AFTER:
         codec_check(codec, trigger->job_count);
+        codec_check(codec,
+                    (trigger->expression != NULL) + (trigger->period_ms > 0) + (trigger->instant_count > 0) <=
+                        trigger->all);
+        codec_check(codec, !trigger->period_ms || trigger->period_ms >= LIMIT_PERIOD_MS_MIN);
+        codec_check(codec, !trigger->name || definition_is_pattern(trigger->name));
         break;
     case DEFINITION_BOOT:
         break;
@@ -118,7 +123,6 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_TEXTS(16, struct definition_trigger, jobs, job_count, LIMIT_UPSTREAM_COUNT_MAX, NAME_JOB_SIZE - 1),
     CODEC_ANY(17, struct definition_trigger, all),
     CODEC_NUMBER(18, struct definition_trigger, outcome, 0, DEFINITION_OUTCOME_ANY),
-    CODEC_ANY(19, struct definition_trigger, latest),
     CODEC_SPAN(20, struct definition_trigger, delay_ms),
 };
 static const struct codec_record TRIGGER = {CODEC_ROWS(TRIGGER_FIELDS, struct definition_trigger),

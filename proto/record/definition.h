@@ -104,10 +104,11 @@ struct definition_trigger {
     // For `after` and alert triggers: the jobs to react to, as distinct "namespace/name" patterns
     const char *const *jobs;
     size_t job_count;
-    bool all; // for `after` triggers: fire once all upstream jobs have ended, instead of when each one ends
-    // For `after` triggers with `all`: use each job's latest result, instead of results with the same due
-    // time
-    bool latest;
+    // For `after` triggers: fire once all upstream jobs have ended, instead of when each one ends. Their runs
+    // are paired by root, unless `expression`, `period_ms` or `instants_ms` gives a window
+    // (node/calendar/join_window.h). `name` is then the job whose hash chooses each H in `expression`, or
+    // NULL.
+    bool all;
     enum definition_outcome outcome; // for `after` triggers: the outcome that the upstream job must have
     // For boot triggers, the delay after boot; for alert triggers, how long a problem must last before
     // alerting

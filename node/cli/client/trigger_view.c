@@ -6,6 +6,7 @@
 #include "node/calendar/cron.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
+#include "node/calendar/join_window.h"
 #include "node/calendar/text/phrase.h"
 #include "proto/base/text.h"
 
@@ -46,6 +47,18 @@ static void explain_event(const struct definition_trigger *trigger, struct phras
     add_duration(phrase, ", at most once every ", trigger->throttle_ms);
 }
 
+static void explain_window(const struct definition *definition, const struct definition_trigger *trigger,
+                           const struct zone *zone, struct phrase *phrase)
+{
+    struct trigger *window = NULL;
+    struct trigger_error error;
+    char starts[EXPLAIN_TEXT_SIZE] = "";
+    if (window_compile(definition, trigger, zone, &window, &error) == 0)
+        trigger_explain(window, definition->zone, starts);
+    trigger_free(window);
+    phrase_add(phrase, ", once per window; a window starts %s", starts);
+}
+
 static void explain_after(const struct definition_trigger *trigger, struct phrase *phrase)
 {
     static const char *const OUTCOMES[] = {" ok", " not ok", ""};
@@ -53,8 +66,8 @@ static void explain_after(const struct definition_trigger *trigger, struct phras
     for (size_t i = 0; i < trigger->job_count; i++)
         phrase_add(phrase, "%s%s", phrase_separator(i, trigger->job_count), name_short_job(trigger->jobs[i]));
     phrase_add(phrase, "%s ended%s", trigger->all ? " have all" : " has", OUTCOMES[trigger->outcome]);
-    if (trigger->all)
-        phrase_add(phrase, trigger->latest ? ", regardless of their due times" : " for the same due time");
+    if (trigger->all && !window_is_set(trigger))
+        phrase_add(phrase, ", once per run or event that they descend from");
 }
 
 static void explain_member(const struct definition_trigger *trigger, struct phrase *phrase)
@@ -124,6 +137,8 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         return;
     case DEFINITION_AFTER:
         explain_after(trigger, &phrase);
+        if (window_is_set(trigger))
+            explain_window(definition, trigger, zone, &phrase);
         return;
     case DEFINITION_BOOT:
         add_duration(&phrase, "", trigger->delay_ms);

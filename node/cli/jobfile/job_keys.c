@@ -177,10 +177,11 @@ const struct job_key job_keys[] = {
     {"after", "wait", TRIGGER(WORD, all, true),
      OPTION("wait", "any|all", "with several upstream jobs: run after each one, or once all have finished",
             .default_text = "all"), .print = job_trigger_print_wait},
-    {"after", "match", TRIGGER(WORD, latest, true),
-     OPTION("match", "due|latest",
-            "which upstream runs count when waiting for all: `due` requires runs that were scheduled for "
-            "the same time, `latest` uses the most recent run of each job", .default_text = "due")},
+    {"after", "window", TYPE(TEXT, LIMIT_TEXT_SIZE_MAX),
+     OPTION("window", "WHEN", "when waiting for all: pair the runs that are due in the same window, and run "
+            "once per window; a time of day like 02:00, a cron expression, or a length like 1h",
+            .default_text = "pair runs of the same chain, else use the least frequent upstream schedule"),
+     .read = job_trigger_read_window, .print = job_trigger_print_window},
     {"input", NULL, TYPE(ENVIRONMENT, LIMIT_INPUT_COUNT_MAX),
      OPTION("input", "VAR=JOB.KEY", "set VAR to the value that the upstream job wrote to $KATYDID_OUTPUT as "
             "KEY=value; with the suffix :raw, the value may contain any characters", REPEATABLE),

@@ -22,6 +22,7 @@ struct job_schema_job {
     struct job_file_position dst_place;
     // Bit i is set if the user gave trigger i an anchor, the time from which intervals count
     uint32_t anchored;
+    bool is_join_pending, is_join_undecided; // see validate/join_key.h
 };
 
 struct job_schema_context {

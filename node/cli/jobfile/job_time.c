@@ -13,8 +13,8 @@
 
 bool job_time_has_zone(const struct definition *definition)
 {
-    return strcmp(definition->zone, "UTC") != 0 || definition->blackout_count ||
-           due_count_kind(definition, DEFINITION_CRON) || due_count_kind(definition, DEFINITION_AT);
+    return strcmp(definition->zone, "UTC") != 0 || definition->blackout_count || due_needs_zone(definition) ||
+           due_count_kind(definition, DEFINITION_AT);
 }
 
 const char *job_time_zone_name(const struct definition *definition)

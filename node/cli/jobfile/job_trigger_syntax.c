@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/ascii.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
 #include "node/calendar/shorthand.h"
 #include "node/calendar/text/wall_time.h"
 #include "node/calendar/trigger_error.h"
@@ -210,6 +211,90 @@ void job_trigger_print_boot(struct buffer *out, const void *record)
     buffer_add_text(out, "true");
 }
 
+// Returns the part of the scalar `node` from `first` up to `end`, as a node at the same place.
+static struct job_file_node part_of(struct job_reading *reading, const struct job_file_node *node,
+                                    const char *first, const char *end)
+{
+    struct job_file_node part = *node;
+    first += strspn(first, " ");
+    part.text = arena_text(reading->value.arena, bytes_of(first, end > first ? (size_t)(end - first) : 0));
+    return part;
+}
+
+static bool read_window_instants(struct job_reading *reading, const struct job_file_node *node,
+                                 const char *list)
+{
+    static const struct job_field INSTANTS = {.kind = JOB_FIELD_INSTANTS, .max = LIMIT_INSTANT_COUNT_MAX};
+    struct job_file_node *items = job_file_list(reading->value.arena);
+    items->place = node->place;
+    for (const char *end = list; *end; list = end + 1) {
+        struct job_file_node *item = job_file_scalar(reading->value.arena, "");
+        end = list + strcspn(list, ",");
+        *item = part_of(reading, node, list, end);
+        job_file_append(reading->value.arena, items, item);
+    }
+    return job_field_read(reading, &INSTANTS, NULL, items);
+}
+
+static bool read_window_length(struct job_reading *reading, const struct job_file_node *node,
+                               const char *from)
+{
+    const char *end = node->text + strlen(node->text);
+    const struct job_file_node length = part_of(reading, node, node->text, from ? from : end);
+    const struct job_file_node anchor = part_of(reading, node, from ? from + strlen(" from ") : end, end);
+    if (!job_value_duration(&reading->value, &length, &reading->trigger->period_ms))
+        return false;
+    if (reading->trigger->period_ms < LIMIT_PERIOD_MS_MIN)
+        return job_reading_fail(reading, node, "`%.60s`: this window is too short", node->text);
+    return !from || job_reading_instant(reading, &anchor, &reading->trigger->anchor_ms);
+}
+
+static bool read_window_cron(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition_trigger *trigger = reading->trigger;
+    const char *of = strstr(node->text, " of ");
+    char namespace_name[NAME_SIZE], name[NAME_SIZE], job[NAME_JOB_SIZE];
+    struct trigger_error error;
+    struct cron cron;
+    trigger->expression = of ? part_of(reading, node, node->text, of).text : node->text;
+    reading->job->needs_zone = true;
+    if (!cron_parse(trigger->expression, "main/job", &cron, &error))
+        return job_trigger_fail(reading, node->place, &error);
+    if (!of)
+        return true;
+    if (!name_split_job(of + strlen(" of "), namespace_name, name))
+        return job_reading_fail(reading, node, "`%.60s`: expected a job name after `of`", node->text);
+    name_join_job(namespace_name, name, job);
+    trigger->name = arena_text(reading->value.arena, bytes_of_text(job));
+    return true;
+}
+
+// Reads "02:30", "DUR [from TIME]", "at TIME, ..." or "EXPR [of JOB]", where JOB is hashed for each H.
+bool job_trigger_read_window(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *text;
+    int64_t second;
+    if (!job_value_text(&reading->value, node, LIMIT_TEXT_SIZE_MAX, &text))
+        return false;
+    const char *from = strstr(text, " from ");
+    if (strchr(text, ':') && typed_time_parse_clock(text, &second))
+        return set_time_of_day(reading, second, "*");
+    if (strncmp(text, "at ", 3) == 0)
+        return read_window_instants(reading, node, text + 2);
+    if (from || (text[0] != '@' && !strchr(text, ' ')))
+        return read_window_length(reading, node, from);
+    return read_window_cron(reading, node);
+}
+
+void job_trigger_print_window(struct buffer *out, const void *record)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    if (!window_is_set(record))
+        return;
+    window_print(record, &text);
+    yaml_writer_value(out, (const char *)text.data);
+}
+
 bool job_trigger_check_after(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition_trigger *trigger = reading->trigger;
@@ -217,6 +302,9 @@ bool job_trigger_check_after(struct job_reading *reading, const struct job_file_
         return job_reading_fail(reading, node, "expected exactly one of `job` and `jobs`");
     if (!job_file_find(node, "wait"))
         trigger->all = trigger->job_count > 1;
+    if (job_file_find(node, "window") && !trigger->all)
+        return job_reading_fail(reading, node,
+                                "a window applies only when waiting for all of several upstream jobs");
     for (size_t i = 0; trigger->all && i < trigger->job_count; i++)
         if (strpbrk(trigger->jobs[i], "*?"))
             return job_reading_fail(

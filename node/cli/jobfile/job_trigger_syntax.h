@@ -18,6 +18,8 @@ job_reading_key job_trigger_read_cron, job_trigger_read_daily, job_trigger_read_
 void job_trigger_print_anchor(struct buffer *out, const void *record);
 void job_trigger_print_source(struct buffer *out, const void *record);
 void job_trigger_print_boot(struct buffer *out, const void *record);
+bool job_trigger_read_window(struct job_reading *reading, const struct job_file_node *node);
+void job_trigger_print_window(struct buffer *out, const void *record);
 void job_trigger_print_wait(struct buffer *out, const void *record);
 // Each of these functions appends one setting of a job as YAML. `record` is a struct definition.
 void job_trigger_print_expires(struct buffer *out, const void *record);

@@ -101,6 +101,8 @@ static int merge_key(struct arena *arena, const struct job_file_entry *change, s
     if (strcmp(change->key, "every") == 0)
         // Drop the interval's start time; it is restored later if the period is unchanged
         remove_key(old->value, "anchor");
+    if (job_file_find(change->value, "jobs") || job_file_find(change->value, "wait"))
+        remove_key(old->value, "window"); // other upstream jobs get their own default (validate/join_key.h)
     for (size_t i = 0; i < change->value->count; i++)
         put_key(arena, old->value, &change->value->entries[i]);
     return COMMAND_DONE;

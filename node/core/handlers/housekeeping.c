@@ -123,6 +123,7 @@ static void start_round(struct core *core)
     catch_up_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
+    joins_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     provisional_tick(&core->ledger);

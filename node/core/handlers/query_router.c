@@ -38,6 +38,9 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
     case QUERY_RUN_LOG:
         run_events_row(&core->schedule, query, row);
         return;
+    case QUERY_JOIN:
+        joins_row(&core->sources, query, row);
+        return;
     case QUERY_CIRCUIT_BREAKER:
         self_pause_row(&core->schedule, query, row);
         return;
@@ -73,6 +76,9 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_RUN_LOG:
         run_events_rows_done(&core->schedule, query, more);
+        return;
+    case QUERY_JOIN:
+        joins_rows_done(&core->sources, query);
         return;
     case QUERY_CIRCUIT_BREAKER:
         self_pause_rows_done(&core->schedule, query);

@@ -9,6 +9,7 @@
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/clock/clock_trust.h"
@@ -66,6 +67,11 @@ static void compile_trigger(struct job *job, const struct definition *definition
     int outcome = due_open(&effective, state->trigger, zone, &state->compiled, &error);
     if (outcome == DUE_NO_CALENDAR)
         outcome = blackout_open(&effective, zone, &state->blackout, &error);
+    if (outcome != DUE_REFUSED && trigger->kind == DEFINITION_AFTER && trigger->all) {
+        state->join = base_alloc(1, sizeof *state->join);
+        if (window_is_set(trigger) && window_compile(definition, trigger, zone, &state->join->window, &error))
+            outcome = DUE_REFUSED;
+    }
     if (outcome == DUE_REFUSED)
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }

@@ -27,6 +27,10 @@ void jobs_clear_trigger(struct trigger_state *state)
 {
     due_free(state->compiled);
     blackout_free(state->blackout);
+    if (state->join)
+        trigger_free(state->join->window);
+    free(state->join);
+    state->join = NULL;
     state->compiled = NULL;
     state->blackout = NULL;
 }

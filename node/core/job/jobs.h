@@ -43,6 +43,19 @@ struct trigger_fill_in { // written by triggers/interval_fill_in.c
     uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
 };
 
+// State of a trigger that waits for several jobs. Written by triggers/sources/open_joins.c.
+struct trigger_join {
+    struct trigger *window; // owned; NULL if the results are matched by root
+    bool is_recalled;       // the disk queries have finished
+    uint64_t first_query, last_query;
+    size_t query_count;    // queries in progress
+    struct hash fired[16]; // causes of the job's latest runs on disk
+    size_t fired_count;
+    uint64_t offered;         // fingerprint of the nodes that were last offered the pinned results
+    int64_t since_ms, due_ms; // as in struct joins_wait; since_ms is 0 if the join is not waiting
+    uint8_t awaited;          // index of the upstream job that it waits for
+};
+
 // Run-time state of one trigger of a job.
 struct trigger_state {
     uint16_t trigger; // index in the definition
@@ -51,6 +64,7 @@ struct trigger_state {
     int64_t end_period_ms;     // delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
     struct due *compiled;      // owned; the compiled calendar, or NULL if there is none or it is invalid
     struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
+    struct trigger_join *join; // owned; NULL for other triggers, and while the job's zone is missing
     struct cursor cursor;
     struct trigger_drops drops;
     struct trigger_fill_in fill_in;

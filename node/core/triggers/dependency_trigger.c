@@ -84,8 +84,6 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job)
 static void fire(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                  const char *upstream, int64_t ended_ms)
 {
-    if (attempts_find(&job->attempts, key))
-        return;
     struct budget budget = budget_of(schedule, job, key, upstream);
     // One skip record accounts for all results that the limit drops. They never get a record of their own, so
     // listing them as open would have every later owner search the fleet for them.
@@ -126,20 +124,14 @@ static bool is_known_since(const struct schedule *schedule, const struct job *jo
 
 // Records the run as missed if the upstream result reached this node only after the catch-up window had
 // closed.
-static void close_if_late(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
-                          const struct completions_view *view, size_t newest)
+static void close_if_late(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                          const struct completions_item *item, int64_t ended_ms)
 {
-    const struct completions_item *item = view->items[newest];
-    const int64_t ended_ms = item->result.ended_ms;
-    struct completions_found found;
-    if (ended_ms <= stamp_wall_ms(job->spec.since) || !completions_find(of, view, newest, &found))
-        return;
-    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &found.cause);
-    if (item->arrived_ms - ended_ms < window_ms(schedule, job) || attempts_find(&job->attempts, &key) ||
-        !is_known_since(schedule, job, ended_ms))
+    if (ended_ms <= stamp_wall_ms(job->spec.since) ||
+        item->arrived_ms - ended_ms < window_ms(schedule, job) || !is_known_since(schedule, job, ended_ms))
         return;
     if (ended_ms < evidence_horizon_ms(schedule->jobs, job)) {
-        (void)open_hold_cause(schedule->jobs, job, &key, ended_ms, ended_ms + window_ms(schedule, job));
+        (void)open_hold_cause(schedule->jobs, job, key, ended_ms, ended_ms + window_ms(schedule, job));
         return;
     }
     // No takeover reply reaches this far back, so a returning peer may yet send the records of the run
@@ -148,7 +140,7 @@ static void close_if_late(struct schedule *schedule, struct job *job, const stru
         return;
     }
     const uint64_t late_ms = (uint64_t)(item->arrived_ms - ended_ms) / 1000 * 1000;
-    schedule_close(schedule, job, &key, LEDGER_MISSED,
+    schedule_close(schedule, job, key, LEDGER_MISSED,
                    reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->occurrence.job, late_ms).packed);
 }
 
@@ -166,21 +158,22 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
                          size_t newest)
 {
     for (uint16_t i = 0; i < job->trigger_count; i++) {
-        const struct definition *definition = jobs_definition(schedule->jobs, job);
-        const struct upstream_trigger candidate = {job->name, &definition->triggers[i], i};
+        const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
+        const struct completions_item *item = view->items[newest];
         struct completions_found found;
-        if (candidate.trigger->kind != DEFINITION_AFTER)
+        if (candidate.trigger->kind != DEFINITION_AFTER ||
+            !completions_find(&candidate, view, newest, &found))
             continue;
-        if (view->results[newest].ended_ms <= window_start_ms(schedule, job)) {
-            close_if_late(schedule, job, &candidate, view, newest);
-            continue;
-        }
-        if (!completions_find(&candidate, view, newest, &found) ||
-            blackout_skip_check(schedule, job, i, last_end_ms(view, &found)))
-            continue;
+        const int64_t ended_ms = last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
-        fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job,
-             last_end_ms(view, &found));
+        // A result that ends after its key is complete adds nothing
+        if (item->result.ended_ms > ended_ms || attempts_find(&job->attempts, &key) ||
+            joins_has_fired(job, i, &key.cause))
+            continue;
+        if (ended_ms <= window_start_ms(schedule, job))
+            close_if_late(schedule, job, &key, item, ended_ms);
+        else if (!blackout_skip_check(schedule, job, i, ended_ms))
+            fire(schedule, job, &key, candidate.trigger->all ? NULL : item->occurrence.job, ended_ms);
     }
 }
 
@@ -189,11 +182,11 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     struct completions_view view;
     uint64_t serial = schedule->sources->completions.serial;
     if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
-        !schedule_can_claim(schedule, job))
+        !schedule_can_claim(schedule, job) || !joins_recall(schedule->sources, job))
         return;
     completions_view_init(&view, schedule->sources, job);
     for (size_t i = 0; i < view.count; i++)
-        if (view.items[i]->serial > job->events.upstream_serial)
+        if (view.items[i]->serial > job->events.upstream_serial && !view.items[i]->is_recalled)
             match_result(schedule, job, &view, i);
     completions_view_deinit(&view);
     job->events.upstream_serial = serial;

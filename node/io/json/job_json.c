@@ -1,5 +1,6 @@
 #include "node/io/json/job_json.h"
 
+#include "node/calendar/join_window.h"
 #include "node/calendar/text/job_text.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/signed_envelope.h"
@@ -33,7 +34,10 @@ static void describe_trigger(struct object out, const void *item)
         object_jobs(out, "after", trigger->jobs, trigger->job_count);
         object_enum(out, "outcome", OBJECT_WORDS(definition_outcomes), trigger->outcome);
         object_text(out, "wait", trigger->all ? "all" : "any");
-        object_text(out, "match", trigger->latest ? "latest" : "due");
+        CLEANUP(buffer_deinit) struct buffer window = {0};
+        if (window_is_set(trigger))
+            window_print(trigger, &window);
+        object_text_or_null(out, "window", window.size ? (const char *)window.data : "");
     }
     if (object_has(out, trigger->kind == DEFINITION_BOOT))
         object_count(out, "boot_delay_ms", trigger->delay_ms);

@@ -9,6 +9,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/boot_cause.h"
@@ -200,6 +201,32 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
+// Checks that the upstream results satisfy the trigger and have the cause that the start names.
+static int verify_upstream_cause(struct check *check, const struct definition_trigger *trigger,
+                                 const struct upstream_result *results, size_t count)
+{
+    struct trigger *window = NULL;
+    struct trigger_error error = {0};
+    struct hash cause;
+    if (window_is_set(trigger)) {
+        const struct zone *zone = check_zone(check);
+        if (!zone)
+            return CHECK_DENIED;
+        if (window_compile(&check->definition, trigger, zone, &window, &error))
+            return check_deny(check, REASON_TRIGGER_NOT_COMPUTABLE, error.text);
+    }
+    const struct upstream_trigger source = {.downstream = check->occurrence.job,
+                                            .trigger = trigger,
+                                            .index = check->start->trigger,
+                                            .window = window};
+    bool is_satisfied = upstream_cause(&source, results, count, &cause);
+    trigger_free(window);
+    if (!is_satisfied)
+        return check_deny(check, REASON_UPSTREAM_MISMATCH);
+    return hash_equal(&cause, &check->start->cause_record) ? 0
+                                                           : check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
+}
+
 // Verifies a start caused by the results of upstream jobs. The results must be signed by nodes of the fleet,
 // and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
 // excludes other wildcard-triggered jobs, because it lacks the upstream definitions. A compromised network
@@ -208,10 +235,8 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
-    const struct upstream_trigger source = {check->occurrence.job, trigger, check->start->trigger};
     const struct proofs_cause *proof = proofs_find_cause(&verified->proofs, &check->start->cause_record);
     struct upstream_result results[LIMIT_UPSTREAM_COUNT_MAX] = {0};
-    struct hash cause;
     int64_t ended_ms = 0;
     size_t count = trigger->all ? trigger->job_count : 1;
     for (size_t i = 0; i < count; i++) {
@@ -223,11 +248,10 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         results[i].job = proof->results[i]->job;
         ended_ms = MAX_OF(ended_ms, results[i].ended_ms);
     }
-    if (!upstream_cause(&source, results, count, &cause))
-        return check_deny(check, REASON_UPSTREAM_MISMATCH);
-    if (!hash_equal(&cause, &check->start->cause_record))
-        return check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
-    check->after = (struct rate_limit_after){check->job_hash, {{0}}, cause, check->context->now_ms};
+    if (verify_upstream_cause(check, trigger, results, count))
+        return CHECK_DENIED;
+    check->after =
+        (struct rate_limit_after){check->job_hash, {{0}}, check->start->cause_record, check->context->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(results[0].job, 0);
     if (!rate_limit_allows_after(check->context->rate_limit, &check->after))

@@ -119,7 +119,9 @@ jobs:
     def test_unknown_upstream_job_is_reported(self):
         self.node.add("a", "--every", "30d", "--", "true")
         output = lambda *options: self.node.run("add", *options, *fleet.USER, "--", "true").stderr
-        self.assertIn("b depends on aa, but there is no such job yet", output("b", "--after", "a", "--after", "aa"))
+        self.assertIn("b depends on aa, but there is no such job yet", output("b", "--after", "a", "--after", "aa", "--window", "1h"))
+        refused = self.node.run("add", "j", "--after", "a", "--after", "aa", *fleet.USER, "--", "true", status=fleet.FAILED)
+        self.assertIn("j depends on aa, but there is no such job", refused.stderr)
         self.assertEqual(output("c", "--after", "a"), "")
         text = "katydid: 1\njobs:\n  d: {after: e, shell: 'true'}\n  e: {after: x*, shell: 'true'}\n  f: {after: g, shell: 'true'}\n"
         answer = self.node.run("apply", *fleet.USER, "-", stdin=text)

@@ -147,7 +147,7 @@ class OneSchema(fleet_case.FleetCase):
         self.assertEqual((jobs["rollout"]["paused"], jobs["shards"]["spread"]), (True, "shards 3"))
         self.assertCountEqual(jobs["lab/triggers"]["triggers"], [
             {"cron": "0 3 29 2 *"}, {"event": "usb/*", "from": "operators", "quiet_for_ms": 2000}, {"member": ["join"]},
-            {"after": ["rollout"], "outcome": "ok", "wait": "any", "match": "due"}])
+            {"after": ["rollout"], "outcome": "ok", "wait": "any", "window": None}])
         for job in ("good", "rollout", "lab/triggers"):
             shown, = self.compare(lambda: [self.cli("show", job)], "/v1/job", "job", ["definition", "pauses", "conflicts"], job=job)
             self.assert_published("job", shown)

@@ -15,7 +15,9 @@
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
@@ -110,6 +112,19 @@ static bool is_once(const struct definition *definition)
            definition->triggers[0].instant_count == 1;
 }
 
+// Says how the runs of several upstream jobs are paired, which the user may not have chosen.
+static void print_joins(const struct definition *definition)
+{
+    struct zone_file zone;
+    char words[EXPLAIN_TEXT_SIZE], why[ZONE_FILE_WHY_SIZE];
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        if (!definition->triggers[i].all || !zone_file_open_typed(job_time_zone_name(definition), &zone, why))
+            continue;
+        trigger_view_explain(definition, i, zone.zone, words);
+        wrap_field("when  ", "%s", words + strlen("when "));
+    }
+}
+
 static void print_added(const struct command_line *line, const struct job_schema_job *job,
                         const struct preview *preview, const char *name)
 {
@@ -123,6 +138,7 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);
     if (fanout[0])
         print_line("runs  %s", fanout);
+    print_joins(definition);
     print_next(preview, is_once(definition) ? "once" : "next");
     trigger_view_catch_up(definition, preview_period_ms(preview, clock_wall_ms()), catch_up);
     if (catch_up[0])
@@ -161,7 +177,7 @@ static void warn_preflight(const struct command_line *line, struct session *sess
 }
 
 static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
-                        const struct preview *preview)
+                        const struct preview *preview, struct arena *arena)
 {
     CLEANUP(session_close) struct session session = {0};
     char name[NAME_JOB_SIZE];
@@ -174,6 +190,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
         return print_failure(
             "job %s already exists; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
             name_short_job(name), name_short_job(name));
+    RETURN_IF_ERROR(join_key_choose(job, 1, &session, arena));
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
     RETURN_IF_ERROR(put_job(line, &session, job, preview));
@@ -193,5 +210,5 @@ int commands_add(const struct command_line *line)
         return print_failure("%s", error.error.text);
     RETURN_IF_ERROR(check_future(&preview, &job.definition));
     warn_secrets(&job.definition);
-    return add_to_fleet(line, &job, &preview);
+    return add_to_fleet(line, &job, &preview, &arena);
 }

@@ -17,6 +17,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
@@ -269,7 +270,7 @@ static int check_cycles(struct plan *plan)
     for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
         if (cycle_find(&cycle, plan->steps[i].job, chain))
             status = cycle_refuse(plan->steps[i].job, chain);
-        else if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
+        else if (plan->steps[i].kind != STEP_UNCHANGED || plan->totals[STEP_PRUNED])
             cycle_notice_missing(&cycle, plan->steps[i].job);
     return status;
 }
@@ -455,6 +456,7 @@ int commands_apply(const struct command_line *line)
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
+    RETURN_IF_ERROR(join_key_choose(plan.set.jobs, plan.set.job_count, &plan.session, &plan.set.arena));
     RETURN_IF_ERROR(make_plan(line, &plan));
     RETURN_IF_ERROR(check_cycles(&plan));
     RETURN_IF_ERROR(check_nodes(&plan));

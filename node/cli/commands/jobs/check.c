@@ -3,6 +3,7 @@
 // start at once. Needs no agent and changes nothing.
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/calendar/instant.h"
 #include "node/calendar/text/dst_note.h"
@@ -20,6 +21,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/join_key.h"
 #include "node/os/clock.h"
 
 enum {
@@ -121,12 +123,17 @@ static json_t *list_times(const struct preview *preview, const struct definition
     return list;
 }
 
-static json_t *list_triggers(const struct definition *definition, const struct preview *preview, bool is_json)
+static json_t *list_triggers(const struct job_schema_job *job, const struct preview *preview, bool is_json)
 {
+    const struct definition *definition = &job->definition;
     json_t *list = json_array();
     for (size_t i = 0; i < definition->trigger_count; i++) {
         char words[EXPLAIN_TEXT_SIZE] = "";
         trigger_view_explain(definition, i, preview->zone.zone, words);
+        char *matching = job->is_join_undecided ? strstr(words, ", once per run") : NULL;
+        if (matching)
+            snprintf(matching, sizeof words - (size_t)(matching - words), "%s",
+                     "; `apply` decides how their runs are paired, because not all are in these files");
         json_array_append_new(list, document_text(words));
         if (!is_json)
             wrap_field(i ? "  or      " : "  when    ", "%s", words);
@@ -134,8 +141,9 @@ static json_t *list_triggers(const struct definition *definition, const struct p
     return list;
 }
 
-static json_t *check_job(const struct definition *definition, bool is_json)
+static json_t *check_job(const struct job_schema_job *given, bool is_json)
 {
+    const struct definition *definition = &given->definition;
     struct preview preview;
     struct preview_error error;
     char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", fanout[JOB_SPREAD_TEXT_SIZE];
@@ -148,7 +156,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
         print_line("%s", name_short_job(job));
     json_t *object = json_object(), *blackouts = json_array();
     json_object_set_new(object, "job", json_string(name_short_job(job)));
-    json_object_set_new(object, "when", list_triggers(definition, &preview, is_json));
+    json_object_set_new(object, "when", list_triggers(given, &preview, is_json));
     trigger_view_modifiers(definition, modifiers);
     json_object_set_new(object, "but", document_text_or_null(modifiers));
     if (modifiers[0] && !is_json)
@@ -314,7 +322,7 @@ static void check_all(const struct job_set *set, size_t max, bool is_json)
 {
     json_auto_t *jobs = json_array();
     for (size_t i = 0; i < set->job_count; i++) {
-        json_array_append_new(jobs, check_job(&set->jobs[i].definition, is_json));
+        json_array_append_new(jobs, check_job(&set->jobs[i], is_json));
         if (!is_json)
             printf("\n");
     }
@@ -335,6 +343,7 @@ int commands_check(const struct command_line *line)
     for (size_t i = 0; i < line->argument_count; i++)
         RETURN_IF_ERROR(job_set_add_file(&set, line->arguments[i], &context));
     RETURN_IF_ERROR(check_cycles(&set));
+    RETURN_IF_ERROR(join_key_choose(set.jobs, set.job_count, NULL, &set.arena));
     job_set_warn_of_groups(&set);
     check_all(&set, max, command_line_has(line, "json"));
     return COMMAND_DONE;

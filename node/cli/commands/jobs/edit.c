@@ -20,6 +20,7 @@
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
@@ -162,6 +163,11 @@ static int apply_edits(struct editing *editing)
     }
     struct job_schema_job *job = &editing->set.jobs[0];
     job_change_keep_anchors(job, &editing->view->signed_.definition);
+    status = join_key_choose(job, 1, editing->session, &editing->set.arena);
+    if (status != COMMAND_DONE) {
+        print_notice("your text is in %s", editing->path);
+        return status;
+    }
     if (is_unchanged(editing, &job->definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_base(editing));
@@ -204,6 +210,9 @@ static int set(const struct command_line *line, struct editing *editing)
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
     RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
+    const struct hash wanted = definition_schedule(&job.definition), present = definition_schedule(before);
+    if (!hash_equal(&wanted, &present))
+        RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_future(&job.definition, before));

@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
@@ -53,12 +54,12 @@ void completions_deinit(struct completions *store)
 // --- downstream jobs ---
 
 static void add_downstream(struct completions *store, struct job *job,
-                           const struct definition_trigger *trigger)
+                           const struct definition_trigger *trigger, size_t index)
 {
     struct completions_downstream *downstream =
         APPEND(store->downstreams, store->downstream_count, store->downstream_capacity);
-    *downstream = (struct completions_downstream){
-        .job = job, .outcome = trigger->outcome, .wants_all = trigger->all && trigger->latest};
+    *downstream =
+        (struct completions_downstream){.job = job, .outcome = trigger->outcome, .trigger = (uint16_t)index};
     for (size_t i = 0; i < trigger->job_count; i++)
         buffer_add(&downstream->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
 }
@@ -76,7 +77,7 @@ void completions_refresh(struct trigger_sources *sources)
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
-                add_downstream(store, job, &definition->triggers[k]);
+                add_downstream(store, job, &definition->triggers[k], k);
     }
 }
 
@@ -92,8 +93,7 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
     const struct definition_trigger outcome = {.outcome = downstream->outcome};
     const char *pattern = (const char *)downstream->patterns.data;
     const char *end = pattern + downstream->patterns.size;
-    if ((!downstream->wants_all && !upstream_fits(&outcome, status)) ||
-        strcmp(downstream->job->name, job) == 0)
+    if (!upstream_fits(&outcome, status) || strcmp(downstream->job->name, job) == 0)
         return false;
     for (; pattern < end; pattern += strlen(pattern) + 1)
         if (upstream_matches(pattern, job, is_of_hook))
@@ -109,31 +109,26 @@ bool completions_awaits(const struct completions_downstream *downstream, const s
 
 // --- storing completions ---
 
-static void remove_first(struct completions *store)
-{
-    store->size -= store->items[0]->envelope.size;
-    item_free(store->items[0]);
-    SORTED_REMOVE(store->items, store->count, 0);
-}
-
-// Returns true if a newer result of the same upstream job is stored. Each job's newest result must be kept
-// for triggers that use `latest`.
-static bool is_superseded(const struct completions *store, const struct completions_item *item)
-{
-    for (size_t i = 0; i < store->count; i++)
-        if (store->items[i]->result.ended_ms > item->result.ended_ms &&
-            strcmp(store->items[i]->occurrence.job, item->occurrence.job) == 0)
-            return true;
-    return false;
-}
-
+// Removes the oldest items while there are too many or they are too old, except those that a join needs.
 static void evict_old(struct trigger_sources *sources)
 {
     struct completions *store = &sources->completions;
-    while (store->count && (store->count >= COMPLETIONS_COUNT_MAX || store->size > COMPLETIONS_SIZE_MAX ||
-                            (store->items[0]->result.ended_ms < sources->self->wall_ms - KEEP_MS &&
-                             is_superseded(store, store->items[0]))))
-        remove_first(store);
+    size_t at = 0, pinned_size = 0;
+    while (at < store->count &&
+           (store->count - at >= COMPLETIONS_COUNT_MAX || store->size - pinned_size > COMPLETIONS_SIZE_MAX ||
+            store->items[at]->result.ended_ms < sources->self->wall_ms - KEEP_MS)) {
+        struct completions_item *item = store->items[at];
+        if (item->serial > sources->joins.serial)
+            joins_update(sources);
+        if (item->is_pinned) {
+            pinned_size += item->envelope.size;
+            at++;
+            continue;
+        }
+        store->size -= item->envelope.size;
+        item_free(item);
+        SORTED_REMOVE(store->items, store->count, at);
+    }
 }
 
 static bool is_stored(const struct completions *store, const struct event_row *row)
@@ -300,6 +295,21 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
     free(holders.ids);
 }
 
+void completions_hand_over(struct trigger_sources *sources, const struct job *job,
+                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint)
+{
+    struct holders holders = {0};
+    uint64_t sum = 0;
+    add_holders_of(sources, job, &holders);
+    for (size_t i = 0; i < holders.count; i++)
+        sum += bytes_load(holders.ids[i].b, 8);
+    for (size_t i = 0; holders.count && sum != *fingerprint && i < count; i++)
+        replication_record_at(sources->ledger, &items[i]->record, buffer_view(&items[i]->envelope),
+                              holders.ids, holders.count);
+    *fingerprint = sum;
+    free(holders.ids);
+}
+
 void completions_offer_again(struct trigger_sources *sources, const struct job *job)
 {
     const struct completions *store = &sources->completions;
@@ -357,6 +367,14 @@ void completions_view_deinit(struct completions_view *view)
     free(view->items);
 }
 
+struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
+                                            uint16_t trigger)
+{
+    const struct trigger_join *join = job->triggers[trigger].join;
+    return (struct upstream_trigger){job->name, &jobs_definition(sources->jobs, job)->triggers[trigger],
+                                     trigger, join ? join->window : NULL, stamp_wall_ms(job->spec.since)};
+}
+
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret)
 {
@@ -384,10 +402,20 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
     if (!definition || key->trigger >= definition->trigger_count ||
         definition->triggers[key->trigger].kind != DEFINITION_AFTER)
         return false;
-    const struct upstream_trigger of = {job->name, &definition->triggers[key->trigger], key->trigger};
-    for (size_t i = view->count; i-- > 0;)
+    const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
+    struct upstream_key tried = {0};
+    for (size_t i = view->count; i-- > 0;) {
+        if (of.trigger
+                ->all) { // compare the key first, because choosing the results takes a pass over the view
+            if (!upstream_has_key(&view->results[i], &tried))
+                tried = upstream_key_of(&of, &view->results[i]);
+            const struct hash cause = upstream_join_cause(&of, &tried);
+            if (!hash_equal(&cause, &key->cause))
+                continue;
+        }
         if (completions_find(&of, view, i, ret) && hash_equal(&ret->cause, &key->cause))
             return true;
+    }
     return false;
 }
 
@@ -428,8 +456,10 @@ void completions_root(const struct trigger_sources *sources, const struct job *j
 {
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
-    if (find_upstreams(sources, job, key, &view, &found))
-        *ret_root = view.results[found.chosen[0]].root;
+    if (!find_upstreams(sources, job, key, &view, &found))
+        return;
+    const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
+    *ret_root = upstream_key_of(&of, &view.results[found.chosen[0]]).root;
 }
 
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,

@@ -50,13 +50,14 @@ struct completions_item {
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
+    bool is_pinned;         // a join needs the item, so it is not evicted (open_joins.h)
+    bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };
 
 struct completions_downstream { // one `after` trigger of a downstream job
     struct job *job;            // borrowed
     enum definition_outcome outcome;
-    // Keep upstream results of every outcome, because the trigger looks at the latest result, whatever it is
-    bool wants_all;
+    uint16_t trigger;       // index in the job's definition
     struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
 };
 
@@ -93,6 +94,10 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
+// Offers results to the owner and replicas of `job`, unless those are still the nodes that *fingerprint
+// stands for. Updates *fingerprint.
+void completions_hand_over(struct trigger_sources *sources, const struct job *job,
+                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
 // Returns true if some upstream results have not been checked against the downstream jobs yet.
@@ -103,6 +108,9 @@ void completions_refresh(struct trigger_sources *sources); // rebuilds the downs
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
 void completions_view_deinit(struct completions_view *view);
+// Describes a trigger of `job`. The result is valid until another job's definition is looked up.
+struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
+                                            uint16_t trigger);
 // Finds the run of the downstream job that is triggered by the upstream result at index `newest` of the view,
 // combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,

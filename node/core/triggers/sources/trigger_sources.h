@@ -17,6 +17,7 @@
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "proto/base/bytes.h"
 
 struct trigger_check {               // boot state and the trigger evaluation timer
@@ -35,6 +36,7 @@ struct trigger_sources {
     struct custom_events custom_events;
     struct member_events member_events;
     struct completions completions;
+    struct joins joins;
     struct health health;
 };
 

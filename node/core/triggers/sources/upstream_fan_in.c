@@ -1,5 +1,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 
+#include "node/calendar/join_window.h"
+
 #include <string.h>
 
 // Returns true if the pattern matches all jobs, or all jobs of a namespace.
@@ -42,9 +44,36 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
            (status == LEDGER_OK) == (trigger->outcome == DEFINITION_OUTCOME_OK);
 }
 
-static bool is_same_moment(const struct upstream_result *a, const struct upstream_result *b)
+// Returns the time that decides which window a result belongs to.
+static int64_t time_of(const struct upstream_result *result)
 {
-    return a->root.time_ms == b->root.time_ms && hash_equal(&a->root.cause, &b->root.cause);
+    return MAX_OF(result->root.time_ms ? result->root.time_ms : result->ended_ms, 1);
+}
+
+struct upstream_key upstream_key_of(const struct upstream_trigger *of, const struct upstream_result *result)
+{
+    if (!of->window)
+        return (struct upstream_key){.root = result->root};
+    const struct window_span span = window_at(of->window, time_of(result));
+    return (struct upstream_key){.root.time_ms = span.start_ms, .end_ms = span.end_ms};
+}
+
+bool upstream_has_key(const struct upstream_result *result, const struct upstream_key *key)
+{
+    if (key->end_ms)
+        return key->root.time_ms <= time_of(result) && time_of(result) < key->end_ms;
+    return result->root.time_ms == key->root.time_ms && hash_equal(&result->root.cause, &key->root.cause);
+}
+
+struct hash upstream_join_cause(const struct upstream_trigger *of, const struct upstream_key *key)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-join-1");
+    hasher_add_text(&hasher, of->downstream);
+    hasher_add_u64(&hasher, of->index);
+    hasher_add_u64(&hasher, (uint64_t)key->root.time_ms);
+    hasher_add(&hasher, key->root.cause.b, sizeof key->root.cause.b);
+    return hasher_finish(&hasher);
 }
 
 // Compares results in a total order, so that all nodes agree on which one is the latest.
@@ -56,41 +85,52 @@ static bool is_later(const struct upstream_result *a, const struct upstream_resu
     return order ? order > 0 : a->status > b->status;
 }
 
-// Search criteria for the result of one upstream job.
-struct criteria {
-    const struct definition_trigger *trigger;
-    const char *downstream;
-    const char *job; // name or pattern, as written in the trigger
-    // If not NULL, accept only results with the same due time and triggering event as this one
-    const struct upstream_result *along;
-    const struct upstream_result *until; // exclude results later than this one, unless NULL
-};
-
-static bool meets(const struct criteria *criteria, const struct upstream_result *result)
+// Returns true if `result` is one that the join accepts for its upstream job number `upstream`.
+static bool meets(const struct upstream_trigger *of, size_t upstream, const struct upstream_key *key,
+                  const struct upstream_result *result)
 {
-    return upstream_matches(criteria->job, result->job, result->is_hook) &&
-           strcmp(criteria->downstream, result->job) != 0 &&
-           (!criteria->along || is_same_moment(result, criteria->along)) &&
-           (!criteria->until || !is_later(result, criteria->until));
+    return upstream_has_key(result, key) && upstream_fits(of->trigger, result->status) &&
+           strcmp(of->trigger->jobs[upstream], result->job) == 0 && strcmp(of->downstream, result->job) != 0;
 }
 
-// Finds the latest upstream result that meets the criteria. Returns false if there is none, or if its outcome
-// is not one that the trigger waits for. If criteria->along is set, the search skips results with such an
-// outcome and continues, because one due time can have several results.
-static bool find_result(const struct criteria *criteria, const struct upstream_result *results, size_t count,
-                        size_t *ret_at)
+struct search {
+    const struct upstream_trigger *of;
+    struct upstream_key key;
+    const struct upstream_result *results;
+    size_t count;
+};
+
+// Finds the first result of each upstream job that ended after `after_ms`. Returns the last of these, which
+// completed the join, or NULL if one is missing.
+static const struct upstream_result *find_firsts(const struct search *search, int64_t after_ms,
+                                                 size_t *chosen)
 {
-    size_t found = count;
-    for (size_t i = 0; i < count; i++) {
-        bool counts = meets(criteria, &results[i]) &&
-                      (!criteria->along || upstream_fits(criteria->trigger, results[i].status));
-        if (counts && (found == count || is_later(&results[i], &results[found])))
-            found = i;
+    const struct upstream_result *results = search->results, *last = NULL;
+    for (size_t i = 0; i < search->of->trigger->job_count; i++) {
+        chosen[i] = search->count;
+        for (size_t k = 0; k < search->count; k++)
+            if (results[k].ended_ms > after_ms && meets(search->of, i, &search->key, &results[k]) &&
+                (chosen[i] == search->count || is_later(&results[chosen[i]], &results[k])))
+                chosen[i] = k;
+        if (chosen[i] == search->count)
+            return NULL;
+        if (!last || is_later(&results[chosen[i]], last))
+            last = &results[chosen[i]];
     }
-    if (found == count || !upstream_fits(criteria->trigger, results[found].status))
-        return false;
-    *ret_at = found;
-    return true;
+    return last;
+}
+
+static bool choose_joined(const struct search *search, size_t *chosen)
+{
+    const struct upstream_result *results = search->results, *last = find_firsts(search, INT64_MIN, chosen);
+    if (last && last->ended_ms <= search->of->since_ms)
+        last = find_firsts(search, search->of->since_ms, chosen);
+    for (size_t i = 0; last && i < search->of->trigger->job_count; i++)
+        for (size_t k = 0; k < search->count; k++)
+            if (meets(search->of, i, &search->key, &results[k]) &&
+                is_later(&results[k], &results[chosen[i]]) && !is_later(&results[k], last))
+                chosen[i] = k;
+    return last != NULL;
 }
 
 size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
@@ -105,52 +145,10 @@ size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_
         ret_chosen[0] = newest;
         return 1;
     }
-    struct criteria criteria = {.trigger = trigger, .downstream = of->downstream};
-    *(trigger->latest ? &criteria.until : &criteria.along) = &results[newest];
-    for (size_t i = 0; i < trigger->job_count; i++) {
-        criteria.job = trigger->jobs[i];
-        if (!find_result(&criteria, results, count, &chosen[i]))
-            return 0;
-    }
+    if (!choose_joined(&(struct search){of, upstream_key_of(of, &results[newest]), results, count}, chosen))
+        return 0;
     memcpy(ret_chosen, chosen, trigger->job_count * sizeof *chosen);
     return trigger->job_count;
-}
-
-static struct hash cause_of_moment(const struct upstream_trigger *of, const struct upstream_result *result)
-{
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-join-1");
-    hasher_add_text(&hasher, of->downstream);
-    hasher_add_u64(&hasher, of->index);
-    hasher_add_u64(&hasher, (uint64_t)result->root.time_ms);
-    hasher_add(&hasher, result->root.cause.b, sizeof result->root.cause.b);
-    return hasher_finish(&hasher);
-}
-
-static struct hash cause_of_latest(const struct upstream_trigger *of, const struct upstream_result *chosen,
-                                   size_t count)
-{
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-latest-1");
-    hasher_add_text(&hasher, of->downstream);
-    hasher_add_u64(&hasher, of->index);
-    for (size_t i = 0; i < count; i++)
-        hasher_add(&hasher, chosen[i].occurrence.hash.b, sizeof chosen[i].occurrence.hash.b);
-    return hasher_finish(&hasher);
-}
-
-static bool is_all(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count)
-{
-    const struct definition_trigger *trigger = of->trigger;
-    bool is_complete = count == trigger->job_count;
-    for (size_t i = 0; is_complete && i < count; i++) {
-        const struct criteria criteria = {.trigger = trigger,
-                                          .downstream = of->downstream,
-                                          .job = trigger->jobs[i],
-                                          .along = trigger->latest ? NULL : &chosen[0]};
-        is_complete = meets(&criteria, &chosen[i]) && upstream_fits(trigger, chosen[i].status);
-    }
-    return is_complete;
 }
 
 bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
@@ -164,8 +162,12 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
         *ret_cause = chosen->occurrence.hash;
         return true;
     }
-    if (!is_all(of, chosen, count))
+    if (count != trigger->job_count || (window_is_set(trigger) && !of->window))
         return false;
-    *ret_cause = trigger->latest ? cause_of_latest(of, chosen, count) : cause_of_moment(of, chosen);
+    const struct upstream_key key = upstream_key_of(of, chosen);
+    for (size_t i = 0; i < count; i++)
+        if (!meets(of, i, &key, &chosen[i]))
+            return false;
+    *ret_cause = upstream_join_cause(of, &key);
     return true;
 }

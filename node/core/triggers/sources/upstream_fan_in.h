@@ -6,9 +6,9 @@
 // owner selects results with upstream_choose(), and the runner verifies them with upstream_cause().
 //
 // - any: each matching result triggers one occurrence, whose cause is the id of the upstream occurrence.
-// - all, same due time (fan-in): fires once every upstream job has a matching result for one due time.
-//   Occurrences without a due time match if they share a cause, so diamond-shaped graphs work.
-// - all, latest: fires whenever an upstream job finishes and the latest result of every upstream job matches.
+// - all (a join): fires once per key, when every upstream job has a matching result with that key. The key is
+//   the result's root (proto/record/ledger_records.h) or, if the trigger has a window, the window that
+//   contains the root's time. It depends on signed records only, not on which results a node has consumed.
 //
 // A job never depends on itself. A hook is a job that depends on all jobs (`*`) or on a whole namespace
 // (`night/*`). These patterns do not match other hooks, so failing alert jobs cannot trigger each other. To
@@ -18,6 +18,8 @@
 
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
+
+struct trigger;
 
 struct upstream_result {
     const char *job; // "namespace/name"; borrowed
@@ -42,11 +44,25 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
 struct upstream_trigger { // identifies one trigger of a downstream job
     const char *downstream;
     const struct definition_trigger *trigger;
-    uint16_t index; // position of the trigger in the definition
+    uint16_t index;               // position of the trigger in the definition
+    const struct trigger *window; // the trigger's compiled window (calendar/join_window.h), or NULL
+    // When the trigger was defined. A key that was complete by then needs new results of all upstream jobs.
+    int64_t since_ms;
 };
+
+struct upstream_key {        // what the results that trigger one run have in common
+    struct ledger_root root; // the root of that run: that of the results, or the start of their window
+    int64_t end_ms;          // the end of the window, or 0 if the results are matched by root
+};
+
+struct upstream_key upstream_key_of(const struct upstream_trigger *of, const struct upstream_result *result);
+bool upstream_has_key(const struct upstream_result *result, const struct upstream_key *key);
+// Returns the cause of the run that a join starts for this key.
+struct hash upstream_join_cause(const struct upstream_trigger *of, const struct upstream_key *key);
 
 // Selects the results that trigger the downstream job once results[newest] has arrived. Writes one index for
 // `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
+// A join gets the results that were the latest when it became complete, whichever result is `newest`.
 size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
 // Computes the hash that identifies the downstream run from the upstream results that upstream_choose()

@@ -487,7 +487,7 @@ static void all_trigger_kinds_round_trip(void **state)
         "    every: {period: 5m, from: end}\n"
         "    event: [deploy, {name: \"usb/*\", from: {role: gateway}, quiet_for: 10s, throttle: 1m}]\n"
         "    file: {path: /srv/in, match: \"*.csv\", on: [create, move], quiet_for: 5s}\n"
-        "    after: [b, {jobs: [c, lab/d], outcome: not-ok, wait: any}, {jobs: [e, f], match: latest}]\n"
+        "    after: [b, {jobs: [c, lab/d], outcome: not-ok, wait: any}, {jobs: [e, f], window: 1h}]\n"
         "    boot: {delay: 30s}\n"
         "    member: {on: [leave, dead], where: {role: gateway}, node: nas}\n"
         "    spread: all\n    stdin: event\n"
@@ -498,6 +498,11 @@ static void all_trigger_kinds_round_trip(void **state)
         "    run: [x]\n");
     assert_round_trip(LINE_3("{cron: \"0 3 * * *\", event: deploy, count: 12, run: [x]}"));
     assert_round_trip(LINE_3("{boot: true, node: a, stdin: {text: event}, run: [x]}"));
+    assert_round_trip(LINE_3("{after: {jobs: [b, c], window: \"02:30\"}, run: [x]}"));
+    assert_round_trip(LINE_3("{after: {jobs: [b, c], window: \"H 3 * * * of b\"}, run: [x]}"));
+    assert_round_trip(LINE_3("{after: {jobs: [b, c], window: \"90m from 2027-01-01T00:10Z\"}, run: [x]}"));
+    assert_round_trip(
+        LINE_3("{after: {jobs: [b, c], window: \"at 2027-01-01T00:10Z, 2028-01-01T00:10Z\"}, run: [x]}"));
     assert_round_trip(LINE_3("{after: {job: \"*\", outcome: not-ok}, run: [x]}"));
 }
 

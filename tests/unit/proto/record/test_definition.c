@@ -36,7 +36,7 @@ static const struct definition_trigger all_triggers[] = {
      .job_count = COUNT_OF(upstream),
      .outcome = DEFINITION_OUTCOME_NOT_OK,
      .all = true,
-     .latest = true},
+     .period_ms = 60000},
     {.kind = DEFINITION_BOOT, .delay_ms = 30000},
     {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD},
 };

@@ -176,7 +176,7 @@ static void fan_in_needs_all_upstream_results(void **state)
                                later = result_of("main/other", due_ms + 1, LEDGER_OK);
     const struct definition_trigger trigger = {
         .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
-    const struct upstream_trigger of = {"main/down", &trigger, 0};
+    const struct upstream_trigger of = {.downstream = "main/down", .trigger = &trigger, .index = 0};
     const struct upstream_result ends[] = {
         {.job = "main/up", .root.time_ms = due_ms, .status = LEDGER_OK},
         {.job = "main/other", .root.time_ms = due_ms, .status = LEDGER_OK}};

@@ -114,17 +114,27 @@ static void hooks_do_not_trigger_hooks(void **state)
     assert_int_equal(count_seen(page), 1);
 }
 
-static void latest_result_of_a_job_is_kept_past_a_day(void **state)
+static void only_results_that_a_join_needs_are_kept_past_a_day(void **state)
 {
     (void)state;
-    (void)add_job("backup");
+    static const char *const BOTH[] = {"main/backup", "main/slow"};
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
+    struct definition join = support_definition("prune");
+    join.triggers = &trigger;
+    join.trigger_count = 1;
+    struct job *prune = support_core_job(core, &join);
+    prune->spec.has_dependencies = true;
+    prune->triggers[0].join = base_alloc(1, sizeof *prune->triggers[0].join);
     (void)add_downstream("report", "main/*", DEFINITION_OUTCOME_ANY);
-    add_result("main/backup", 1, 1, LEDGER_OK);
-    support_core_advance(core, HOUR_MS);
+    add_result("main/backup", 1, 1, LEDGER_FAILED);
     add_result("main/backup", 2, 1, LEDGER_OK);
     support_core_advance(core, 26 * HOUR_MS);
     add_result("main/sync", 3, 1, LEDGER_OK); // adding a result prunes old ones
     assert_int_equal(core->sources.completions.count, 2);
+    for (int i = 0; i <= COMPLETIONS_COUNT_MAX; i++)
+        add_result("main/sync", 4 + i, 1, LEDGER_OK);
+    assert_in_range(core->sources.completions.count, 2, COMPLETIONS_COUNT_MAX + 1);
     assert_int_equal(core->sources.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
 }
 
@@ -147,8 +157,7 @@ static void upstream_failure_is_logged_for_downstream_job(void **state)
 
 static struct attempts_key occurrence_after(const struct job *job, size_t newest)
 {
-    const struct definition *definition = jobs_definition(&core->jobs, job);
-    const struct upstream_trigger of = {job->name, &definition->triggers[0], 0};
+    const struct upstream_trigger of = completions_trigger(&core->sources, job, 0);
     struct completions_view view;
     struct completions_found found;
     completions_view_init(&view, &core->sources, job);
@@ -206,7 +215,7 @@ int main(void)
         SUPPORT_CORE_TEST(only_results_with_dependents_are_kept_once),
         SUPPORT_CORE_TEST(failure_with_pending_retry_is_not_final),
         SUPPORT_CORE_TEST(hooks_do_not_trigger_hooks),
-        SUPPORT_CORE_TEST(latest_result_of_a_job_is_kept_past_a_day),
+        SUPPORT_CORE_TEST(only_results_that_a_join_needs_are_kept_past_a_day),
         SUPPORT_CORE_TEST(upstream_failure_is_logged_for_downstream_job),
         SUPPORT_CORE_TEST(results_behind_an_occurrence_are_sent_as_proof),
         SUPPORT_CORE_TEST(downstream_replicas_get_the_result),

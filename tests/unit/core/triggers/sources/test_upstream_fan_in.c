@@ -2,6 +2,8 @@
 // derives the same cause.
 #include "node/core/triggers/sources/upstream_fan_in.h"
 
+#include "node/calendar/join_window.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -14,8 +16,8 @@ static const char *const EVERYBODY[] = {"*"};
 static const struct definition_trigger ANY = {.kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2};
 static const struct definition_trigger JOIN = {
     .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
-static const struct definition_trigger LATEST = {
-    .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .latest = true};
+static const struct definition_trigger WINDOWED = {
+    .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .period_ms = 1000};
 static const struct definition_trigger ALERT = {
     .kind = DEFINITION_AFTER, .jobs = EVERYBODY, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
 
@@ -36,7 +38,7 @@ static bool cause_of(const struct definition_trigger *trigger, const struct upst
 {
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
     struct upstream_result found[LIMIT_UPSTREAM_COUNT_MAX];
-    const struct upstream_trigger of = {"main/down", trigger, 0};
+    const struct upstream_trigger of = {.downstream = "main/down", .trigger = trigger, .index = 0};
     size_t chosen_count = upstream_choose(&of, ends, count, count - 1, chosen);
     for (size_t i = 0; i < chosen_count; i++)
         found[i] = ends[chosen[i]];
@@ -142,25 +144,42 @@ static void diamond_is_joined_by_the_common_upstream_occurrence(void **state)
     assert_false(cause_of(&JOIN, ends, 2, &cause));
 }
 
-static void match_latest_uses_the_newest_result_of_each_job(void **state)
+static void window_pairs_results_by_the_time_of_their_root(void **state)
 {
     (void)state;
+    const struct definition definition = {.namespace_name = "main", .name = "down"};
+    struct upstream_trigger of = {.downstream = "main/down", .trigger = &WINDOWED};
+    struct upstream_result ends[] = {end_of("main/a", 5000, LEDGER_OK), end_of("main/b", 5999, LEDGER_OK)};
+    struct trigger *window = NULL;
+    struct trigger_error error;
     struct hash first, second;
-    const struct upstream_result ends[] = {end_of("main/a", 100, LEDGER_OK), end_of("main/b", 200, LEDGER_OK),
-                                           end_of("main/b", 300, LEDGER_OK)};
-    const struct upstream_result spoilt[] = {ends[0], end_of("main/a", 150, LEDGER_FAILED), ends[1]};
-    assert_true(cause_of(&LATEST, ends, 2, &first));
-    assert_true(cause_of(&LATEST, ends, 3, &second));
-    assert_false(hash_equal(&first, &second));
-    assert_false(cause_of(&LATEST, spoilt, 3, &first));
+    assert_false(upstream_cause(&of, ends, 2, &first)); // the window is not compiled
+    assert_int_equal(window_compile(&definition, &WINDOWED, zone_utc(), &window, &error), 0);
+    of.window = window;
+    assert_true(upstream_cause(&of, ends, 2, &first));
+    assert_int_equal(upstream_key_of(&of, &ends[1]).root.time_ms, 5000);
+    ends[1].root.time_ms = 0; // such a result counts by its end, which is in the next window
+    assert_false(upstream_cause(&of, ends, 2, &second));
+    ends[1].ended_ms = 5500;
+    assert_true(upstream_cause(&of, ends, 2, &second));
+    assert_true(hash_equal(&first, &second));
+
+    const struct upstream_result many[] = {
+        end_of("main/a", 5000, LEDGER_OK), end_of("main/a", 5100, LEDGER_OK),
+        end_of("main/b", 5200, LEDGER_OK), end_of("main/a", 5300, LEDGER_OK)};
+    size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
+    assert_int_equal(upstream_choose(&of, many, 4, 3, chosen), 2);
+    assert_int_equal(chosen[0], 1); // the latest when the join became complete
+    trigger_free(window);
 }
 
 static void invalid_set_of_results_yields_no_cause(void **state)
 {
     (void)state;
     struct hash cause;
-    const struct upstream_trigger join = {"main/down", &JOIN, 0}, any = {"main/down", &ANY, 0},
-                                  own = {"main/a", &ALERT, 0};
+    const struct upstream_trigger join = {.downstream = "main/down", .trigger = &JOIN, .index = 0},
+                                  any = {.downstream = "main/down", .trigger = &ANY, .index = 0},
+                                  own = {.downstream = "main/a", .trigger = &ALERT, .index = 0};
     struct upstream_result ends[] = {end_of("main/a", 100, LEDGER_OK), end_of("main/b", 100, LEDGER_OK),
                                      end_of("main/b", 200, LEDGER_OK), end_of("main/b", 100, LEDGER_FAILED)};
     assert_true(upstream_cause(&join, ends, 2, &cause));
@@ -182,7 +201,9 @@ static void each_trigger_of_each_job_has_its_own_cause(void **state)
     (void)state;
     const struct upstream_result ends[] = {end_of("main/a", 100, LEDGER_OK),
                                            end_of("main/b", 100, LEDGER_OK)};
-    const struct upstream_trigger of[] = {{"main/x", &JOIN, 0}, {"main/x", &JOIN, 1}, {"main/y", &JOIN, 0}};
+    const struct upstream_trigger of[] = {{.downstream = "main/x", .trigger = &JOIN, .index = 0},
+                                          {.downstream = "main/x", .trigger = &JOIN, .index = 1},
+                                          {.downstream = "main/y", .trigger = &JOIN, .index = 0}};
     struct hash sources[3];
     for (size_t i = 0; i < 3; i++)
         assert_true(upstream_cause(&of[i], ends, 2, &sources[i]));
@@ -201,7 +222,7 @@ int main(void)
         cmocka_unit_test(fan_in_waits_for_all_results_of_one_due_time),
         cmocka_unit_test(fan_in_accepts_success_despite_a_lost_attempt),
         cmocka_unit_test(diamond_is_joined_by_the_common_upstream_occurrence),
-        cmocka_unit_test(match_latest_uses_the_newest_result_of_each_job),
+        cmocka_unit_test(window_pairs_results_by_the_time_of_their_root),
         cmocka_unit_test(invalid_set_of_results_yields_no_cause),
         cmocka_unit_test(each_trigger_of_each_job_has_its_own_cause),
     };

@@ -1,0 +1,354 @@
+#include "node/core/triggers/sources/open_joins.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/join_window.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    UPDATE_MS = 10 * 1000,
+    QUERY_COUNT_MAX = 64, // no further join starts reading from disk while this many queries are in progress
+};
+
+// --- grouping results by key ---
+
+struct entry { // a result that fits one upstream job of a join
+    struct upstream_key key;
+    size_t upstream; // index in the trigger's list of jobs
+    struct completions_item *item;
+};
+
+struct group { // the first result of each upstream job for one key
+    struct upstream_key key;
+    struct completions_item *first[LIMIT_UPSTREAM_COUNT_MAX];
+    size_t count;
+};
+
+// Orders the newest key first, and the results of one key by their end.
+static int compare_entries(const void *left, const void *right)
+{
+    const struct entry *a = left, *b = right;
+    if (a->key.root.time_ms != b->key.root.time_ms)
+        return a->key.root.time_ms > b->key.root.time_ms ? -1 : 1;
+    int order = memcmp(&a->key.root.cause, &b->key.root.cause, HASH_SIZE);
+    if (!order && a->item->result.ended_ms != b->item->result.ended_ms)
+        return a->item->result.ended_ms < b->item->result.ended_ms ? -1 : 1;
+    return order ? order : (a->item->serial > b->item->serial) - (a->item->serial < b->item->serial);
+}
+
+static size_t list_entries(const struct upstream_trigger *of, const struct completions_view *view,
+                           struct entry *entries)
+{
+    struct upstream_key key = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < view->count; i++) {
+        const struct upstream_result *result = &view->results[i];
+        size_t upstream = 0;
+        while (upstream < of->trigger->job_count && strcmp(of->trigger->jobs[upstream], result->job) != 0)
+            upstream++;
+        if (upstream == of->trigger->job_count || !upstream_fits(of->trigger, result->status))
+            continue;
+        if (!count || !upstream_has_key(result, &key))
+            key = upstream_key_of(of, result);
+        // Dropping const is safe, because the view borrows the items from this node's own store
+        entries[count++] =
+            (struct entry){key, upstream, (struct completions_item *)(uintptr_t)view->items[i]};
+    }
+    qsort(entries, count, sizeof *entries, compare_entries);
+    return count;
+}
+
+static int64_t opened_ms(const struct group *group)
+{
+    int64_t first_ms = INT64_MAX;
+    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
+        if (group->first[i])
+            first_ms = MIN_OF(first_ms, group->first[i]->result.ended_ms);
+    return first_ms;
+}
+
+// Returns the time of the group's root, or when the group was opened if the root has no time.
+static int64_t time_of(const struct group *group)
+{
+    return group->key.root.time_ms ? group->key.root.time_ms : opened_ms(group);
+}
+
+static int compare_groups(const void *left, const void *right)
+{
+    const struct group *a = left, *b = right;
+    if (time_of(a) != time_of(b))
+        return time_of(a) > time_of(b) ? -1 : 1;
+    return memcmp(&a->key.root.cause, &b->key.root.cause, HASH_SIZE);
+}
+
+// Writes the groups of the view's results, newest first, and returns their number.
+static size_t list_groups(const struct upstream_trigger *of, const struct completions_view *view,
+                          struct group *groups)
+{
+    AUTO_FREE struct entry *entries = base_alloc(view->count + 1, sizeof *entries);
+    size_t entry_count = list_entries(of, view, entries), count = 0;
+    for (const struct entry *entry = entries; entry < entries + entry_count; entry++) {
+        if (!count || !upstream_has_key(&entry->item->result, &groups[count - 1].key))
+            groups[count++].key = entry->key;
+        struct group *group = &groups[count - 1];
+        if (group->first[entry->upstream])
+            continue;
+        group->first[entry->upstream] = entry->item;
+        group->count++;
+    }
+    qsort(groups, count, sizeof *groups, compare_groups);
+    return count;
+}
+
+// --- what a join waits for ---
+
+static bool has_run(const struct trigger_sources *sources, const struct job *job,
+                    const struct upstream_trigger *of, const struct group *group)
+{
+    const struct attempts_key key = {.schedule_version = job->spec.schedule_version,
+                                     .trigger = of->index,
+                                     .target = jobs_target(sources->jobs, job),
+                                     .cause = upstream_join_cause(of, &group->key)};
+    return attempts_find(&job->attempts, &key) || joins_has_fired(job, of->index, &key.cause);
+}
+
+static bool is_manual(const struct group *group)
+{
+    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
+        if (group->first[i] && group->first[i]->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
+            return false;
+    return true;
+}
+
+static void note_wait(const struct trigger_sources *sources, const struct job *job,
+                      const struct upstream_trigger *of, const struct group *group)
+{
+    struct trigger_join *join = job->triggers[of->index].join;
+    const int64_t since_ms = opened_ms(group);
+    if (is_manual(group) || since_ms <= stamp_wall_ms(job->spec.since))
+        return;
+    for (size_t i = 0; i < of->trigger->job_count; i++) {
+        const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
+        if (group->first[i] || !upstream || time_of(group) <= stamp_wall_ms(upstream->spec.since))
+            continue;
+        join->awaited = (uint8_t)i;
+        join->since_ms = since_ms;
+        join->due_ms = of->window ? group->key.end_ms : since_ms;
+        return;
+    }
+}
+
+bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret)
+{
+    const struct definition *definition =
+        job->row && job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
+    struct joins_wait wait = {0};
+    for (size_t i = 0; definition && i < job->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        const struct trigger_join *join = job->triggers[i].join;
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
+            const struct job *upstream = jobs_find(sources->jobs, trigger->jobs[k]);
+            if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?"))
+                continue;
+            *ret = (struct joins_wait){.is_missing = true};
+            snprintf(ret->upstream, sizeof ret->upstream, "%s", trigger->jobs[k]);
+            return true;
+        }
+        if (!join || !join->since_ms || (wait.since_ms && wait.due_ms <= join->due_ms))
+            continue;
+        wait = (struct joins_wait){
+            .since_ms = join->since_ms, .due_ms = join->due_ms, .has_window = join->window != NULL};
+        snprintf(wait.upstream, sizeof wait.upstream, "%s", trigger->jobs[join->awaited]);
+    }
+    if (wait.since_ms)
+        *ret = wait;
+    return wait.since_ms != 0;
+}
+
+// --- pinning and offering ---
+
+// Offers the results of the newest keys to the join's owner and replicas, if those have changed. A node that
+// has just started waits, so that peers which start with it read these results from their own disks first.
+static void offer(struct trigger_sources *sources, const struct job *job, struct trigger_join *join,
+                  const struct group *groups, size_t count)
+{
+    const struct completions_item *items[JOINS_NEWEST_COUNT * LIMIT_UPSTREAM_COUNT_MAX];
+    size_t item_count = 0;
+    if (!join->is_recalled || sources->self->now_ms - sources->self->booted_ms < UPDATE_MS)
+        return;
+    for (size_t i = 0; i < MIN_OF(count, (size_t)JOINS_NEWEST_COUNT); i++)
+        for (size_t k = 0; k < LIMIT_UPSTREAM_COUNT_MAX; k++)
+            if (groups[i].first[k])
+                items[item_count++] = groups[i].first[k];
+    if (item_count)
+        completions_hand_over(sources, job, items, item_count, &join->offered);
+}
+
+static void update_join(struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    struct trigger_join *join = job->triggers[trigger].join;
+    completions_view_init(&view, sources, job);
+    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
+    AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
+    const size_t count = list_groups(&of, &view, groups);
+    size_t open_count = 0;
+    join->since_ms = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool is_open = groups[i].count < of.trigger->job_count && !has_run(sources, job, &of, &groups[i]);
+        if (is_open && open_count == i && join->is_recalled)
+            note_wait(sources, job, &of, &groups[i]);
+        open_count += is_open;
+        if (i >= JOINS_NEWEST_COUNT && (!is_open || open_count > JOINS_OPEN_MAX))
+            continue;
+        for (size_t k = 0; k < of.trigger->job_count; k++)
+            if (groups[i].first[k])
+                groups[i].first[k]->is_pinned = true;
+    }
+    offer(sources, job, join, groups, count);
+}
+
+void joins_update(struct trigger_sources *sources)
+{
+    struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    sources->joins.serial = store->serial;
+    sources->joins.update_ms = sources->self->now_ms + UPDATE_MS;
+    for (size_t i = 0; i < store->count; i++)
+        store->items[i]->is_pinned = false;
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct completions_downstream *downstream = &store->downstreams[i];
+        if (downstream->job->triggers[downstream->trigger].join)
+            update_join(sources, downstream->job, downstream->trigger);
+    }
+}
+
+void joins_tick(struct trigger_sources *sources)
+{
+    const struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    for (size_t i = 0; i < store->downstream_count; i++)
+        (void)joins_recall(sources, store->downstreams[i].job);
+    if (sources->joins.serial != store->serial || sources->self->now_ms >= sources->joins.update_ms)
+        joins_update(sources);
+}
+
+// --- reading older results from disk ---
+
+static void start_query(struct trigger_sources *sources, struct trigger_join *join, struct effect_query query)
+{
+    query.query = join->last_query = query_id_new(sources->self, QUERY_JOIN);
+    query.until_ms = sources->self->wall_ms;
+    if (!join->first_query)
+        join->first_query = query.query;
+    join->query_count++;
+    sources->joins.query_count++;
+    outbox_query(&sources->self->outbox, &query);
+}
+
+// Reads the join's own latest runs, then each upstream job's latest runs and its last success, which any
+// number of failures may have followed.
+static void start_recall(struct trigger_sources *sources, const struct job *job, uint16_t index)
+{
+    const struct definition_trigger *trigger = &jobs_definition(sources->jobs, job)->triggers[index];
+    struct trigger_join *join = job->triggers[index].join;
+    start_query(
+        sources, join,
+        (struct effect_query){.kind = EFFECT_QUERY_RUNS, .job = job->name, .limit = COUNT_OF(join->fired)});
+    for (size_t i = 0; i < trigger->job_count; i++) {
+        const char *upstream = trigger->jobs[i];
+        start_query(
+            sources, join,
+            (struct effect_query){.kind = EFFECT_QUERY_RUNS, .job = upstream, .limit = JOINS_OPEN_MAX});
+        start_query(sources, join,
+                    (struct effect_query){.kind = EFFECT_QUERY_LATEST, .job = upstream, .limit = 1});
+    }
+}
+
+bool joins_recall(struct trigger_sources *sources, struct job *job)
+{
+    bool is_done = true;
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
+        const struct trigger_join *join = job->triggers[i].join;
+        if (join && !join->first_query && sources->self->is_ready &&
+            sources->joins.query_count < QUERY_COUNT_MAX)
+            start_recall(sources, job, i);
+        is_done &= !join || join->is_recalled;
+    }
+    return is_done;
+}
+
+bool joins_has_fired(const struct job *job, uint16_t trigger, const struct hash *cause)
+{
+    const struct trigger_join *join = job->triggers[trigger].join;
+    for (size_t i = 0; join && i < join->fired_count; i++)
+        if (hash_equal(&join->fired[i], cause))
+            return true;
+    return false;
+}
+
+// Returns the trigger that started the query, or NULL if its job has been changed since.
+static const struct completions_downstream *find_reader(struct trigger_sources *sources, uint64_t query)
+{
+    const struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct completions_downstream *downstream = &store->downstreams[i];
+        const struct trigger_join *join = downstream->job->triggers[downstream->trigger].join;
+        if (join && join->first_query <= query && query <= join->last_query)
+            return downstream;
+    }
+    return NULL;
+}
+
+static void note_fired(const struct completions_downstream *reader, const struct ledger_occurrence *run)
+{
+    const struct job *job = reader->job;
+    struct trigger_join *join = job->triggers[reader->trigger].join;
+    if (run->incarnation == job->incarnation && run->schedule_version == job->spec.schedule_version &&
+        run->trigger == reader->trigger && join->fired_count < COUNT_OF(join->fired) &&
+        !joins_has_fired(job, reader->trigger, &run->cause))
+        join->fired[join->fired_count++] = run->cause;
+}
+
+void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row)
+{
+    struct completions *store = &sources->completions;
+    const struct completions_downstream *reader = find_reader(sources, query);
+    const uint64_t serial = store->serial;
+    if (!reader || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
+        fleet_is_expelled(sources->fleet, &row->signer))
+        return;
+    if (strcmp(row_job(row), reader->job->name) == 0) {
+        note_fired(reader, row_occurrence(row));
+        return;
+    }
+    completions_add(sources, row);
+    for (size_t i = store->count; i-- > 0 && store->items[i]->serial > serial;)
+        store->items[i]->is_recalled = true;
+}
+
+void joins_rows_done(struct trigger_sources *sources, uint64_t query)
+{
+    const struct completions_downstream *reader = find_reader(sources, query);
+    struct trigger_join *join = reader ? reader->job->triggers[reader->trigger].join : NULL;
+    sources->joins.query_count--;
+    if (!join || --join->query_count)
+        return;
+    join->is_recalled = true;
+    sources->joins.update_ms = 0;
+    sources_check_at(sources, sources->self->now_ms);
+}

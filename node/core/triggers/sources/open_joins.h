@@ -1,0 +1,61 @@
+// open_joins.h - keeps the upstream results that a join still needs, and says what the join waits for.
+//
+// A join (upstream_fan_in.h) has no state of its own: it is open for a key while some of its upstream jobs
+// have a result with that key and others have none. It may stay open for weeks, so on every node that has
+// them, the first result of each upstream job for each key is
+//
+// - pinned, so that the results of busy jobs do not evict it from job_completions.h;
+// - read from disk again after a restart, which otherwise loads only the last two hours;
+// - offered to the nodes that become the join's owner or replicas.
+//
+// The results of the newest complete keys are kept too. They show that the key was completed long ago, so
+// that a further result with that key does not start the job again.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
+#define NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
+
+#include "proto/base/ids.h"
+#include "proto/base/name_validation.h"
+
+struct event_row;
+struct job;
+struct trigger_sources;
+
+enum {
+    JOINS_OPEN_MAX = 64,    // open keys per trigger whose results are pinned; the newest are preferred
+    JOINS_NEWEST_COUNT = 4, // the newest keys, open or not, whose results are pinned and offered
+};
+
+struct joins {
+    uint64_t serial;    // completions up to this sequence number have been pinned where needed
+    uint64_t update_ms; // monotonic time at which to look at all joins again, even without new results
+    size_t query_count; // disk queries in progress
+};
+
+struct joins_wait {
+    char upstream[NAME_JOB_SIZE];
+    bool is_missing;  // there is no such job; both times are then 0
+    int64_t since_ms; // wall time at which the first of the other upstream jobs ended
+    // Wall time after which the upstream job can no longer be due for this key: the end of the window, which
+    // may be INT64_MAX, or `since_ms` for a join by root. The run itself may still take its usual time.
+    int64_t due_ms;
+    bool has_window;
+};
+
+// Returns true if `job` names an upstream job that does not exist, or else has a join that is waiting. The
+// oldest key since the last complete one is reported. Keys that only manual runs have opened are ignored, and
+// so are those from before the join or the awaited job had its present schedule. Takes constant time.
+bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
+
+// Pins the results that joins need, releases all others, and updates what each join waits for.
+void joins_update(struct trigger_sources *sources);
+void joins_tick(struct trigger_sources *sources); // call once per second
+
+// Returns true if the job's joins may fire, because the older results that they need have been read from
+// disk. Starts reading them if necessary.
+bool joins_recall(struct trigger_sources *sources, struct job *job);
+// Returns true if the runs read by joins_recall() include the one with this cause.
+bool joins_has_fired(const struct job *job, uint16_t trigger, const struct hash *cause);
+void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row);
+void joins_rows_done(struct trigger_sources *sources, uint64_t query);
+
+#endif

@@ -1,0 +1,196 @@
+// scenario_joins.c - jobs that wait for several upstream jobs: paired by root or by window, across restarts
+// and failovers.
+#include "node/core/core_state.h"
+#include "tests/sim/world/scenario.h"
+
+static const char *const A[] = {"main/a"}, *const B[] = {"main/b"}, *const BOTH[] = {"main/a", "main/b"};
+
+static const struct definition_trigger AFTER_A = {.kind = DEFINITION_AFTER, .jobs = A, .job_count = 1};
+static const struct definition_trigger AFTER_B = {.kind = DEFINITION_AFTER, .jobs = B, .job_count = 1};
+static const struct definition_trigger BY_ROOT = {
+    .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
+static const struct definition_trigger BY_DAY = {
+    .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .expression = "30 2 * * *"};
+
+static struct sim_job daily(const char *name, const char *time)
+{
+    return (struct sim_job){.name = name, .every_ms = HOURS(24), .anchor_ms = scenario_time(time)};
+}
+
+static void define(struct sim *sim, struct sim_job job)
+{
+    scenario_define(sim->nodes[0], &job);
+}
+
+// a is due at 02:30 and b at 06:00, which is further apart than the history that a restart loads.
+static struct sim *begin_apart(uint64_t seed, size_t node_count)
+{
+    struct sim *sim = scenario_begin(seed, node_count, "2026-09-22 02:29:00");
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, daily("b", "2026-09-22 06:00:00"));
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .catch_up_within_ms = HOURS(12)});
+    return sim;
+}
+
+static void restart(struct sim_node *node)
+{
+    sim_node_power_cut(node);
+    sim_run(node->sim, SECONDS(5));
+    sim_node_switch_on(node);
+    sim_run(node->sim, SECONDS(30));
+}
+
+static struct joins_wait wait_of(struct sim *sim)
+{
+    struct core *core = scenario_owner(sim, "join")->core;
+    struct joins_wait wait = {0};
+    (void)joins_find_wait(&core->sources, jobs_find(&core->jobs, "main/join"), &wait);
+    return wait;
+}
+
+static void run_both_by_hand(struct sim *sim, struct sim_node *node)
+{
+    scenario_run_now(node, "a");
+    scenario_run_now(node, "b");
+    sim_run(sim, SECONDS(20));
+}
+
+static void uneven_diamond_is_joined_by_root(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_EVENT = {.kind = DEFINITION_EVENT, .name = "main/push"};
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 02:29:00");
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, (struct sim_job){
+                    .name = "b", .waits = &AFTER_A, .node = "n2", .parts = {SPREAD_SHARDS, .count = 2}});
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .node = "n3"});
+    scenario_until(sim, "2026-09-22 02:31:00");
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    scenario_run_now(sim->nodes[1], "a");
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "join"), 2);
+    scenario_run_now(sim->nodes[1], "b"); // has no partner, and opens no wait
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(wait_of(sim).since_ms, 0);
+    define(sim, (struct sim_job){.name = "a", .waits = &ON_EVENT});
+    sim_run(sim, SECONDS(5));
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "push", MINUTES(10))),
+                     SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "join"), 3);
+    scenario_end(sim);
+}
+
+static void jobs_with_different_phases_are_joined_once_per_window(void **state)
+{
+    (void)state;
+    const int64_t first_ms = scenario_time("2026-09-22 10:01:00");
+    const struct definition_trigger by_minute = {.kind = DEFINITION_AFTER,
+                                                 .jobs = BOTH,
+                                                 .job_count = 2,
+                                                 .all = true,
+                                                 .period_ms = MINUTES(1),
+                                                 .anchor_ms = first_ms};
+    struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:30");
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(1), .anchor_ms = first_ms});
+    define(sim, (struct sim_job){.name = "b", .every_ms = SECONDS(20), .anchor_ms = first_ms + 7000});
+    define(sim, (struct sim_job){.name = "join", .waits = &by_minute});
+    scenario_until(sim, "2026-09-22 10:10:55");
+    assert_int_equal(scenario_starts(sim, "join"), 10);
+    scenario_end(sim);
+}
+
+static void backfill_of_a_failed_job_completes_the_window(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(3, 1, "2026-09-22 02:29:00");
+    struct sim_job b = daily("b", "2026-09-22 02:31:00");
+    b.work[0] = "exit=1";
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, b);
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY});
+    scenario_until(sim, "2026-09-22 02:35:00");
+    const struct joins_wait wait = wait_of(sim);
+    assert_string_equal(wait.upstream, "main/b");
+    assert_in_range(wait.since_ms - scenario_time("2026-09-22 02:30:00"), 0, SECONDS(5));
+    assert_int_equal(wait.due_ms, scenario_time("2026-09-23 02:30:00"));
+    define(sim, daily("b", "2026-09-22 02:31:00"));
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_backfill(sim, "b", b.anchor_ms, b.anchor_ms)),
+                     SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(10));
+    run_both_by_hand(sim, sim->nodes[0]);
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    assert_int_equal(wait_of(sim).since_ms, 0);
+    scenario_delete(sim->nodes[0], "b");
+    assert_true(wait_of(sim).is_missing);
+    scenario_end(sim);
+}
+
+static void join_survives_restarts_and_fires_once(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_apart(4, 1);
+    // Fills the history that a restart loads in any case
+    define(sim, (struct sim_job){.name = "busy", .every_ms = SECONDS(20)});
+    define(sim, (struct sim_job){.name = "follower", .waits = &AFTER_B, .catch_up_within_ms = HOURS(12)});
+    scenario_until(sim, "2026-09-22 05:30:00");
+    restart(sim->nodes[0]);
+    assert_string_equal(wait_of(sim).upstream, "main/b");
+    scenario_until(sim, "2026-09-22 09:00:00");
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    restart(sim->nodes[0]);
+    assert_int_equal(scenario_starts(sim, "follower"), 1);
+    run_both_by_hand(sim, sim->nodes[0]);
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    scenario_end(sim);
+}
+
+static void new_owner_gets_the_results_of_an_open_join(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 3, "2026-09-22 02:29:00");
+    struct sim_job a = daily("a", "2026-09-22 02:30:00");
+    a.node = "n1";
+    define(sim, a);
+    define(sim, daily("b", "2026-09-22 03:45:00"));
+    scenario_until(sim, "2026-09-22 03:40:00");
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .prefer = "n2"});
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[1]);
+    scenario_until(sim, "2026-09-22 03:46:00");
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(2));
+    run_both_by_hand(sim, sim->nodes[1]);
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    scenario_end(sim);
+}
+
+static void window_that_was_complete_before_the_join_needs_new_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(6, 1, "2026-09-22 02:29:00");
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, daily("b", "2026-09-22 02:31:00"));
+    scenario_until(sim, "2026-09-22 02:35:00");
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY});
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "join"), 0);
+    run_both_by_hand(sim, sim->nodes[0]);
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(uneven_diamond_is_joined_by_root),
+        cmocka_unit_test(jobs_with_different_phases_are_joined_once_per_window),
+        cmocka_unit_test(backfill_of_a_failed_job_completes_the_window),
+        cmocka_unit_test(join_survives_restarts_and_fires_once),
+        cmocka_unit_test(new_owner_gets_the_results_of_an_open_join),
+        cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
