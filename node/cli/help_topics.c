@@ -83,8 +83,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_EVENT_DATA", .help = "the data of the event or of `run --data`; not set with --stdin event or "
                                    "if the data contains a zero byte"},
     {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
-    {"KATYDID_FILE_CHANGE", .help = "create, change, remove or move, one line per file"},
-    {"KATYDID_FILE_MORE", .help = "the number of changed files that did not fit in KATYDID_FILE"},
+    {"KATYDID_FILE_CHANGE", .help = "create, change, remove, move or write, one line per file"},
+    {"KATYDID_FILE_MORE", .help = "the number of changed files that are left for the next runs"},
     {"KATYDID_MEMBER", .help = "the node that joined, left or died"},
     {"KATYDID_MEMBER_CHANGE", .help = "join, leave or dead"},
     {"KATYDID_BOOT", .help = "with a boot trigger: the kernel's boot id"},

@@ -54,7 +54,8 @@ enum {
     LIMIT_VALUES_SIZE_MAX = 4096, // what one run writes to $KATYDID_OUTPUT
     LIMIT_INPUT_COUNT_MAX = 32,
     LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events
-    LIMIT_CHANGED_NAMES_SIZE_MAX = 4080,      // total size of the file names in one watcher report
+    LIMIT_WATCHED_FILE_COUNT_MAX = 100000,    // matching files in a watched directory
+    LIMIT_CHANGED_PATH_COUNT_MAX = 1000,      // file paths in KATYDID_FILE
     LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // total size of the file paths in KATYDID_FILE
 
     // Wire.

@@ -192,6 +192,12 @@ static void offset(struct wire *wire, struct frame *frame)
         frame->start.zone_shift_ms = (int32_t)shift_ms;
 }
 
+static void batch(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->batch, 1);
+    wire_check(wire, frame->batch <= FRAME_BATCH_ENDED);
+}
+
 static void data(struct wire *wire, struct frame *frame)
 {
     wire_rest(wire, &frame->data);
@@ -216,7 +222,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_STARTED] = {run, start, process},
     [FRAME_DENIED] = {run, start, rule, reason},
     [FRAME_ENDED] = {run, start, reason, process, end, usage, values},
-    [FRAME_FILE_CHANGED] = {start, name},
+    [FRAME_FILE_CHANGED] = {start, name, batch},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, consumed},
     [FRAME_DRAINED] = {run, consumed},
@@ -226,6 +232,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
     [FRAME_SAVED] = {run, consumed},
+    [FRAME_FILE_SETTLED] = {cause, ok},
     [FRAME_ZONE_REQUEST] = {name},
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {accepts_starts},

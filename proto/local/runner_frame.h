@@ -36,9 +36,10 @@ enum frame_kind {
     FRAME_NEED,       // requests a missing record
     FRAME_STARTED,    // carries the read ends of stdout and stderr
     FRAME_DENIED,
-    FRAME_ENDED,        // repeated until ENDED_ACK
-    FRAME_FILE_CHANGED, // a watched file changed; `start` names the definition, trigger and token
-    FRAME_WATCH,        // status of the file watcher for the trigger in `start`; `reason` is "" if it works
+    FRAME_ENDED, // repeated until ENDED_ACK
+    // A batch of changed files, repeated until FILE_SETTLED; `start` names the definition, trigger and token
+    FRAME_FILE_CHANGED,
+    FRAME_WATCH, // status of the file watcher for the trigger in `start`; `reason` is "" if it works
     // Sent to a restarted network process for each run in progress; carries the run's output pipes
     FRAME_RUNNING,
     FRAME_DRAINED, // reply to FRAME_SAVED
@@ -49,6 +50,7 @@ enum frame_kind {
     FRAME_SIGNAL,
     FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
     FRAME_SAVED, // the run's output up to `consumed` is on disk, so the runner may discard it from the pipes
+    FRAME_FILE_SETTLED, // the run for the batch with the token `cause` has a final record
     FRAME_ZONE_REQUEST,
     // The network process has retaken ownership of its jobs after the machine was suspended, so the runner
     // may start runs again
@@ -74,6 +76,12 @@ enum frame_cause {
     FRAME_FILE,
     FRAME_BACKFILL, // a past due time, run on request
     FRAME_CAUSE_COUNT,
+};
+
+enum frame_batch { // how far the run for a batch of changed files has come, as the runner has seen it
+    FRAME_BATCH_WAITING,
+    FRAME_BATCH_STARTED, // an attempt is running, or was lost with the agent
+    FRAME_BATCH_ENDED,
 };
 
 // A node's joining, leaving or death, as observed by the node that schedules the job.
@@ -156,9 +164,11 @@ struct frame {
     struct hash cause;
     uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
-    bool ok;        // RECORD_ACK: the record was accepted
-    bool is_stopping;    // in the runner's HEARTBEAT: the agent is being stopped
-    bool accepts_starts; // in the runner's HEARTBEAT: false while it refuses all starts
+    // RECORD_ACK: the record was accepted. FILE_SETTLED: the files need no further run.
+    bool ok;
+    enum frame_batch batch; // in a FILE_CHANGED frame
+    bool is_stopping;       // in the runner's HEARTBEAT: the agent is being stopped
+    bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts
     // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
     // runner is stopping
     uint8_t rule;

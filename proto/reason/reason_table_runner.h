@@ -186,6 +186,16 @@
     ROW(WATCH_NO_FILE, OTHER, "waiting for {path}: no such file or directory") \
     ROW(WATCH_NO_DIRECTORY, OTHER, "waiting for {path}: no such directory") \
     ROW(WATCH_UNREADABLE, OTHER, "waiting for {path}: not readable by user {user}") \
+    ROW(WATCH_TOO_MANY, OTHER, "cannot watch {path}: this node already has {count:number} file triggers") \
+    ROW(WATCH_TOO_MANY_FILES, OTHER, \
+        "cannot watch {path}: more than {count:number} files|; move some away, or narrow --file-match") \
+    ROW(WATCH_SPECIAL_FILE, OTHER, \
+        "cannot watch the content of {path}: not a regular file|; use --file-on create") \
+    ROW(WATCH_DIED, OTHER, "cannot watch {path}: the watcher process keeps dying") \
+    ROW(WATCH_NOT_SAVED, OTHER, "cannot save the changes of {path} in the agent's directory: {error}") \
+    ROW(WATCH_BACKLOG, OTHER, "changes of {path} are waiting: {count:number} runs for earlier ones are unfinished") \
+    ROW(WATCH_NEVER_READY, OTHER, \
+        "waiting for {path}: open for writing or changing for over {wait:duration}|; see --file-on write") \
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \

@@ -12,7 +12,7 @@ _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes m
 
 const char *const definition_from_names[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
-const char *const definition_file_changes[] = {"create", "change", "remove", "move"};
+const char *const definition_file_changes[] = {"create", "change", "remove", "move", "write"};
 const char *const definition_member_changes[] = {"join", "leave", "dead"};
 const char *const definition_subjects[] = {"jobs", "machines"};
 

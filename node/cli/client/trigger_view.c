@@ -95,7 +95,7 @@ static void explain_alert(const struct definition_trigger *trigger, struct phras
 
 static void explain_file(const struct definition_trigger *trigger, struct phrase *phrase)
 {
-    static const char *const CHANGES[] = {"created", "changed", "removed", "moved"};
+    static const char *const CHANGES[] = {"created", "changed", "removed", "moved", "written to"};
     if (trigger->name)
         phrase_add(phrase, "when a file %s in %s is ", trigger->name, trigger->path);
     else

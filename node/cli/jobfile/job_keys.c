@@ -160,8 +160,10 @@ const struct job_key job_keys[] = {
      JOB_KEY_REPEATS | JOB_KEY_REQUIRED, DEFINITION_FILE, .check = job_trigger_check_file},
     {"file", "match", TRIGGER(TEXT, name, LIMIT_TEXT_SIZE_MAX),
      OPTION("file-match", "PATTERN", "watch only file names that match this pattern, like *.csv")},
-    {"file", "on", TRIGGER(WORDS, changes, DEFINITION_FILE_ALL),
-     OPTION(NULL, "create|change|remove|move", "the kinds of change to watch for", .default_text = "all")},
+    {"file", "on", TRIGGER(WORDS, changes, DEFINITION_FILE_DEFAULT),
+     OPTION("file-on", "create|change|remove|move|write",
+            "the kinds of change to watch for; write does not wait until the writer closes the file",
+            REPEATABLE, .default_text = "create, change, move")},
     RATE_LIMITS("file"),
 
     {"after", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),

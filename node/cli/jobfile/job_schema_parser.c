@@ -38,7 +38,7 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
         if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
             node = job_file_scalar(reading->value.arena, row->option.default_text);
         if (!node && row->field->kind == JOB_FIELD_WORDS)
-            // If the user lists no kinds of change for the trigger to watch, it fires on all of them
+            // If the user lists no kinds of change for the trigger to watch, it fires on the default ones
             reading->trigger->changes = (uint32_t)row->field->max;
         if (node && !read_row(reading, row, node))
             return false;

@@ -111,6 +111,10 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 // again when the job's triggers are next checked.
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
+// Tells the runner that the run for a batch of changed files is over. Unless `is_handled`, the runner offers
+// the files again under a new token.
+void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled);
+
 // --- pending attempts ---
 
 bool schedule_is_waiting(const struct job *job, const struct attempts_key *key);

@@ -7,6 +7,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/launch_request.h"
+#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
@@ -130,6 +131,24 @@ static void close_dispatched(struct schedule *schedule, struct job *job, const s
         schedule_close_attempt(schedule, job, attempts_find(&job->attempts, key), dispatched, &result);
 }
 
+void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled)
+{
+    const struct frame frame = {.kind = FRAME_FILE_SETTLED, .cause = *token, .ok = is_handled};
+    outbox_frame(&schedule->self->outbox, &frame);
+}
+
+// Returns true if the run is for changed files, and the job itself asks to skip it: by its concurrency
+// policy, a blackout or a condition. After any other skip the files get a new run (triggers/file_trigger.c).
+static bool drops_files(const struct schedule *schedule, const struct job *job,
+                        const struct attempts_key *key, const struct ledger_skip *fields)
+{
+    enum reason_code code = reason_code(fields->reason);
+    return fields->status == LEDGER_SKIPPED && attempts_is_event(key) && !job->suspension &&
+           key->schedule_version == job->spec.schedule_version &&
+           cause_trigger_kind(schedule->sources, job, key->trigger) == DEFINITION_FILE &&
+           code != REASON_QUARANTINED && code != REASON_QUARANTINED_ON_NODE;
+}
+
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                         uint64_t step_ms, const struct ledger_skip *fields)
 {
@@ -138,6 +157,8 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
         close_dispatched(schedule, job, key, fields);
         return;
     }
+    if (drops_files(schedule, job, key, fields))
+        schedule_settle_files(schedule, &key->cause, true);
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, key);
     record.root = cause_root(schedule->sources, job, key);

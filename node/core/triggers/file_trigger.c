@@ -1,4 +1,7 @@
 // file_trigger.c - starts jobs on the file changes that the runner reports.
+//
+// The runner keeps each batch of changes on disk and repeats it until it is settled (watchers_supervisor.h),
+// so this side needs no state besides the ledger.
 #include "node/core/triggers/triggers.h"
 
 #include "node/calendar/due_times.h"
@@ -10,6 +13,7 @@
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -23,16 +27,65 @@ void triggers_watch_files(struct schedule *schedule, struct job *job)
         runner_feed_record(schedule->self, &job->spec.definition_id);
 }
 
+// Finds the run for a batch. The job may have been edited since the run was claimed.
+static const struct attempts_row *find_run(const struct job *job, const struct hash *token)
+{
+    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++)
+        if (hash_equal(&job->attempts.items[i].key.cause, token))
+            return &job->attempts.items[i];
+    return NULL;
+}
+
+// Returns true if an attempt is waiting or running, or if recovery may still claim a retry.
+static bool is_in_progress(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_row *due)
+{
+    const struct attempt *ended = attempts_last_ended(due);
+    struct retry retry = {0};
+    return schedule_is_waiting(job, &due->key) ||
+           (due->skip == LEDGER_OPEN && attempts_open_above(due, ended ? ended->number : 0)) ||
+           (due->key.schedule_version == job->spec.schedule_version &&
+            retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
+            retry.start_ms + CAUSE_LATE_MS >= schedule->self->wall_ms);
+}
+
+// Returns true if the files of a finished run need no further run. `due` is NULL if the run is too old to be
+// in memory. A run that one of the job's own policies skipped was settled at that moment
+// (schedule_close_due).
+static bool is_handled(const struct definition *definition, const struct attempts_row *due,
+                       enum frame_batch batch)
+{
+    const struct attempt *ended = due ? attempts_last_ended(due) : NULL;
+    enum ledger_status status = ended ? ended->status : LEDGER_OPEN;
+    if (batch == FRAME_BATCH_ENDED || status == LEDGER_OK || status == LEDGER_FAILED ||
+        status == LEDGER_TIMEOUT || status == LEDGER_CANCELLED || (due && due->skip == LEDGER_CANCELLED))
+        return true;
+    bool was_lost = batch == FRAME_BATCH_STARTED || status == LEDGER_LOST;
+    return was_lost && (definition->on_lost == DEFINITION_ON_LOST_REPORT ||
+                        (due && attempts_last_attempt(due) >= retry_attempts_max(definition)));
+}
+
+static void handle_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
+{
+    const struct hash *token = &frame->start.cause_record;
+    const struct attempts_row *due = find_run(job, token);
+    if (!schedule_can_claim(schedule, job) || job->suspension || (due && is_in_progress(schedule, job, due)))
+        return;
+    if (due || frame->batch != FRAME_BATCH_WAITING)
+        schedule_settle_files(schedule, token,
+                              is_handled(jobs_definition(schedule->jobs, job), due, frame->batch));
+    else if (schedule_fire(schedule, job, frame->start.trigger, token))
+        event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+}
+
 void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 {
     for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        uint16_t trigger = frame->start.trigger;
-        bool is_match = job->row && job->spec.has_event_trigger &&
-                        hash_equal(&job->spec.definition_id, &frame->start.definition) &&
-                        cause_trigger_kind(schedule->sources, job, trigger) == DEFINITION_FILE;
-        if (is_match && schedule_fire(schedule, job, trigger, &frame->start.cause_record))
-            event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+        if (job->row && job->spec.has_event_trigger &&
+            hash_equal(&job->spec.definition_id, &frame->start.definition) &&
+            cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE)
+            handle_batch(schedule, job, frame);
     }
 }
 

@@ -38,11 +38,11 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
 
 // Verifies a start caused by a file trigger: one of the runner's own file watchers must have seen the change.
 // Repeated starts are detected separately for each change.
-static int verify_file(struct check *check)
+static int verify_file(struct check *check, const struct definition_trigger *trigger)
 {
-    const struct frame_start *start = check->start;
-    const struct watchers_change *change = watchers_find(check->context->watchers, &start->cause_record);
-    if (!change || !hash_equal(&change->definition, &start->definition) || change->trigger != start->trigger)
+    const struct watch_batch *change = watchers_find(check->context->watchers, &check->start->cause_record,
+                                                     &check->definition, trigger->path);
+    if (!change)
         return check_deny(check, REASON_FILE_CHANGE_UNSEEN);
     check->event_ms = change->wall_ms;
     check->file_change = change;
@@ -303,7 +303,7 @@ static int verify_cause(struct check *check, const struct definition_trigger *tr
     case DEFINITION_BOOT:
         return verify_boot(check, trigger);
     case DEFINITION_FILE:
-        return verify_file(check);
+        return verify_file(check, trigger);
     case DEFINITION_EVENT:
         return verify_event(check, trigger);
     case DEFINITION_MEMBER:

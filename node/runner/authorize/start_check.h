@@ -86,10 +86,10 @@ struct check {
     struct account user;    // account to run as; only the name is set if the lookup failed
     // Why the account lookup failed, or 0; the reason code takes the user name as its argument
     enum reason_code user_error;
-    bool is_user_pending;                      // the account lookup is still in progress
-    const struct watchers_change *file_change; // file change that triggers the run, or NULL
-    struct hash needed;                        // hash of the missing record, after CHECK_NEED
-    uint8_t rule;                              // number of the rule that failed, after CHECK_DENIED
+    bool is_user_pending;                  // the account lookup is still in progress
+    const struct watch_batch *file_change; // changed files that trigger the run, or NULL
+    struct hash needed;                    // hash of the missing record, after CHECK_NEED
+    uint8_t rule;                          // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
 };
 

@@ -5,6 +5,7 @@
 //       control 0600  control socket, owned by the runner; with --group, 0660 and that group
 //       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart secrets/ ballast
+//                     watch-*
 //       net/    0700  network process only: katydid.db keys ballast
 //
 // When root starts the agent, the network process runs as the user `katydid` if that user exists and can

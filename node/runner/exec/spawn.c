@@ -427,7 +427,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                 struct spawn_diagnosis *ret_result)
 {
     struct child_state child = {.request = request,
-                                .input = request->input ? request->input : -1,
+                                .input = -1,
                                 .cgroup = -1,
                                 .home = account_work_dir(request->account),
                                 .output = pipes->output[1],
@@ -443,7 +443,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     if (pid < 0 && !child.has_failed)
         fail(&child, STAGE_SETUP);
     file_close_fd(&child.cgroup);
-    if (child.input >= 0 && !request->input)
+    if (child.input >= 0)
         close(child.input);
     if (child.has_failed && pid > 0) {
         // Clear the pid before reaping the child, so that no other thread signals a reused pid.

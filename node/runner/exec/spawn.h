@@ -49,7 +49,6 @@ struct spawn_request {
     const struct account *account; // user to switch to; must be our own unless we are root
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
-    int input;                     // borrowed descriptor to use as stdin, or 0; used only by spawn_start
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none

@@ -88,6 +88,9 @@ static int open_state(struct runner *runner)
     if (lost)
         process_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
                     (unsigned long long)lost, runner->options->directory);
+    r = watchers_open(&runner->watchers, runner->dir.runner);
+    if (r != 0)
+        return fail("runner/" WATCH_STATE_PREFIX "*", strerror(-r));
     runner_end_leftovers(runner);
     return 0;
 }
@@ -182,14 +185,13 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->verified =
         (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     runner->journal.log.fd = -1;
-    runner->upgrade =
-        (struct hot_upgrade){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
-                                       &runner->processes, &runner->watchers},
-                             .journal = &runner->journal,
-                             .build = options->build,
-                             .store_version = options->store_version,
-                             .listener = -1,
-                             .requester = -1};
+    runner->upgrade = (struct hot_upgrade){
+        .state = {&runner->dir, &runner->control, &runner->upgrade.requester, &runner->processes},
+        .journal = &runner->journal,
+        .build = options->build,
+        .store_version = options->store_version,
+        .listener = -1,
+        .requester = -1};
     runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
@@ -400,7 +402,7 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
     else if (outcome != 0 || check.user_error)
-        watchers_disable(&runner->watchers, item, outcome ? REASON_NONE : check.user_error, check.user.name);
+        watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);
     else
         watchers_enable(&runner->watchers, item, &check.definition, &check.user, now_ms);
     check_deinit(&check);
@@ -410,8 +412,9 @@ static void update_watches(struct runner *runner, uint64_t now_ms)
 {
     watchers_prune(&runner->watchers, runner->is_stopping);
     for (size_t i = 0; i < runner->watchers.count; i++)
-        authorize_watch(runner, &runner->watchers.items[i], now_ms);
-    watchers_tick(&runner->watchers, now_ms);
+        if (!hash_is_zero(&runner->watchers.items[i]->definition))
+            authorize_watch(runner, runner->watchers.items[i], now_ms);
+    watchers_tick(&runner->watchers);
 }
 
 static bool is_exiting(const struct runner *runner)
@@ -427,6 +430,7 @@ static void tick(struct runner *runner)
     spawn_pool_tick(runner->spawn_pool, now_ms);
     runner_report_new(runner, now_ms);
     runner_sweep(runner, now_ms);
+    watchers_advance(&runner->watchers, now_ms);
     stop_network_process(runner, now_ms);
     if (child_tick(&runner->child, now_ms))
         runner_greet(runner);

@@ -107,8 +107,8 @@ static void flush_records(struct runner *runner)
     }
     for (size_t i = 0; i < runner->answer_count; i++) {
         send_answer(runner, &runner->answers[i]);
-        if (runner->answers[i].ok)
-            watchers_register(&runner->watchers, &runner->answers[i].record);
+        if (runner->answers[i].ok && watchers_register(&runner->watchers, &runner->answers[i].record))
+            runner->beat_at_ms = 0; // start the watchers at once
     }
     if (runner->parked_count)
         try_parked(runner, runner->answers, runner->answer_count);
@@ -172,6 +172,11 @@ static void on_output_saved(struct runner *runner, const struct frame *frame)
     child_send(&runner->child, &reply);
 }
 
+static void on_file_settled(struct runner *runner, const struct frame *frame)
+{
+    watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
+}
+
 static void on_zone_request(struct runner *runner, const struct frame *frame)
 {
     struct zone_file *file = zone_files_get(&runner->zones, frame->zone);
@@ -201,11 +206,17 @@ static void on_heartbeat(struct runner *runner, const struct frame *frame)
 
 typedef void handler(struct runner *runner, const struct frame *frame);
 static handler *const HANDLERS[FRAME_KIND_COUNT] = {
-    [FRAME_RECORD] = on_record,       [FRAME_PROOF] = on_upstream,
-    [FRAME_START] = on_start,         [FRAME_SIGNAL] = on_signal,
-    [FRAME_ENDED_ACK] = on_ended_ack, [FRAME_ZONE_REQUEST] = on_zone_request,
-    [FRAME_RESUME] = on_resume,       [FRAME_HEARTBEAT] = on_heartbeat,
-    [FRAME_SAVED] = on_output_saved,  [FRAME_PREFLIGHT] = on_preflight,
+    [FRAME_RECORD] = on_record,
+    [FRAME_PROOF] = on_upstream,
+    [FRAME_START] = on_start,
+    [FRAME_SIGNAL] = on_signal,
+    [FRAME_ENDED_ACK] = on_ended_ack,
+    [FRAME_ZONE_REQUEST] = on_zone_request,
+    [FRAME_RESUME] = on_resume,
+    [FRAME_HEARTBEAT] = on_heartbeat,
+    [FRAME_SAVED] = on_output_saved,
+    [FRAME_PREFLIGHT] = on_preflight,
+    [FRAME_FILE_SETTLED] = on_file_settled,
 };
 
 uint64_t runner_check_gap(struct runner *runner)

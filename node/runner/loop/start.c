@@ -102,6 +102,8 @@ void start_ended(struct runner *runner, struct processes_run *run)
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
+    if (run->frame.status != LEDGER_LOST)
+        watchers_set_progress(&runner->watchers, &run->frame.start.cause_record, FRAME_BATCH_ENDED);
     durable_start_sync_soon(runner);
     run->reported_ms = clock_now_ms();
     child_send(&runner->child, &run->frame);
@@ -185,8 +187,6 @@ static void record_interval(struct runner *runner, const struct check *check)
 
 void start_run(struct runner *runner, const struct check *check)
 {
-    if (check->file_change)
-        watchers_consume(&runner->watchers, &check->start->cause_record);
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
     struct journal_leftover entry = {.frame = run.frame};
     memcpy(entry.boot, runner->boot, sizeof entry.boot);
@@ -202,6 +202,7 @@ void start_run(struct runner *runner, const struct check *check)
         runner_journal_failed(runner, r);
         start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
+        watchers_set_progress(&runner->watchers, &check->start->cause_record, FRAME_BATCH_STARTED);
         spawn_run(runner, check, &run);
     }
 }

@@ -15,8 +15,8 @@
 //             KATYDID_MEMBER_CHANGE  join, leave or dead
 //     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
 //                                    path is written \n or \\, as `printf %b` reads it
-//             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove or move
-//             KATYDID_FILE_MORE      the number of further changed files that did not fit
+//             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove, move or write
+//             KATYDID_FILE_MORE      the number of changed files that are left for the next runs
 //     news    KATYDID_NEWS           the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
 //     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
@@ -88,26 +88,16 @@ static void set_text(struct environment *environment, const char *name, struct b
 // Sets the KATYDID_FILE variables. There is no trailing newline, so a single file's value is just its path.
 static void add_files(struct environment *environment, const struct check *check)
 {
-    const struct watch_report *report = &check->file_change->report;
-    const char *path = check->definition.triggers[check->start->trigger].path, *name = NULL;
+    const struct watch_batch *batch = check->file_change;
     struct buffer files = {0}, changes = {0};
     char more[16];
-    uint32_t kind, listed = 0;
-    for (; (name = watch_report_next(report, name, &kind)); listed++) {
-        const char *word = definition_file_change_text(kind);
-        size_t before = files.size;
-        if (listed)
-            buffer_add_u8(&files, '\n');
-        add_path(&files, path, name);
-        if (listed && files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
-            files.size = before;
-            break;
-        }
-        if (listed)
-            buffer_add_u8(&changes, '\n');
-        buffer_add_text(&changes, word);
+    for (size_t i = 0; i < batch->files.count; i++) {
+        buffer_add_text(&files, i ? "\n" : "");
+        add_path(&files, check->definition.triggers[check->start->trigger].path, batch->files.items[i].name);
+        buffer_add_text(&changes, i ? "\n" : "");
+        buffer_add_text(&changes, definition_file_change_text(batch->files.items[i].kind));
     }
-    snprintf(more, sizeof more, "%u", report->count - listed);
+    snprintf(more, sizeof more, "%u", batch->more_count);
     set_text(environment, "KATYDID_FILE", &files);
     set_text(environment, "KATYDID_FILE_CHANGE", &changes);
     environment_set(environment, "KATYDID_FILE_MORE", more);

@@ -4,7 +4,7 @@
 
 #include "proto/codec/wire.h"
 
-enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN, SECTION_WATCH, SECTION_CHANGE };
+enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN };
 
 // ---- sections: each function both encodes and decodes ----
 
@@ -100,28 +100,6 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_NUMBER(wire, run->values_file, 4);
 }
 
-static void watch_section(struct wire *wire, struct watchers_item *item)
-{
-    WIRE_BYTES(wire, item->definition.b);
-    WIRE_NUMBER(wire, item->trigger, 2);
-    WIRE_NUMBER(wire, item->pid, 4);
-    WIRE_NUMBER(wire, item->output, 4);
-    WIRE_NUMBER(wire, item->started_ms, 8);
-    wire_bool(wire, &item->is_reported);
-    text(wire, item->error, sizeof item->error);
-}
-
-static void change_section(struct wire *wire, struct watchers_change *change)
-{
-    WIRE_BYTES(wire, change->token.b);
-    WIRE_BYTES(wire, change->definition.b);
-    WIRE_NUMBER(wire, change->trigger, 2);
-    WIRE_NUMBER(wire, change->wall_ms, 8);
-    WIRE_NUMBER(wire, change->seen_ms, 8);
-    WIRE_NUMBER(wire, change->sent_ms, 8);
-    wire_bytes(wire, &change->report, sizeof change->report);
-}
-
 // ---- writing ----
 
 // Fills in the size field of the section that starts at `begin`.
@@ -148,7 +126,6 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
     struct processes *processes = state->processes;
-    struct watchers *watchers = state->watchers;
     buffer_add_u32(out, UPGRADE_STATE_FORMAT_MAX);
     ADD_SECTION(wire, SECTION_AGENT, agent_section(wire, state));
     ADD_SECTION(wire, SECTION_SHARED, shared_section(wire, &processes->shared));
@@ -158,10 +135,6 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
         ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
     }
-    for (size_t i = 0; i < watchers->count; i++)
-        ADD_SECTION(wire, SECTION_WATCH, watch_section(wire, &watchers->items[i]));
-    for (size_t i = 0; i < watchers->change_count; i++)
-        ADD_SECTION(wire, SECTION_CHANGE, change_section(wire, &watchers->changes[i]));
 }
 
 // ---- reading ----
@@ -172,22 +145,6 @@ static void read_run(struct wire *wire, struct processes *processes)
     run_section(wire, &run);
     if (!wire->failed)
         processes_add(processes, &run);
-}
-
-static void read_watch(struct wire *wire, struct watchers *watchers)
-{
-    struct watchers_item item = {0};
-    watch_section(wire, &item);
-    if (!wire->failed)
-        watchers_adopt(watchers, &item);
-}
-
-static void read_change(struct wire *wire, struct watchers *watchers)
-{
-    struct watchers_change change = {0};
-    change_section(wire, &change);
-    if (watch_report_is_valid(&change.report))
-        *APPEND(watchers->changes, watchers->change_count, watchers->change_capacity) = change;
 }
 
 static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state)
@@ -203,10 +160,6 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
         read_run(&wire, state->processes);
-    else if (kind == SECTION_WATCH)
-        read_watch(&wire, state->watchers);
-    else if (kind == SECTION_CHANGE)
-        read_change(&wire, state->watchers);
     return !wire.failed;
 }
 
@@ -250,6 +203,4 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
                             run->parent_death.ends[1]};
         keep_open(ends, COUNT_OF(ends), is_kept);
     }
-    for (size_t i = 0; i < state->watchers->count; i++)
-        keep_open(&state->watchers->items[i].output, 1, is_kept);
 }

@@ -1,51 +1,41 @@
-// directory_snapshot.h - snapshots of the matching files in a directory, and their differences.
+// directory_snapshot.h - the fingerprints of the matching files in a directory, or of a single file.
 //
-// A watcher detects changes by comparing snapshots and uses inotify only as a wake-up. A replaced directory,
-// an inotify overflow and a change before the watch was added are thus all handled alike. If the path is not
-// a directory, the file itself is the only entry. Entries beyond SNAPSHOT_COUNT_MAX are ignored.
+// A fingerprint is a hash of the inode number, size and modification time. It leaves out what may differ
+// after a reboot: the device number, and the inode number on file systems that invent one at each mount. The
+// kernel's own file systems (sysfs, proc, cgroup) update neither size nor time, so there it is a hash of the
+// content.
 #ifndef NODE_RUNNER_WATCH_DIRECTORY_SNAPSHOT_H
 #define NODE_RUNNER_WATCH_DIRECTORY_SNAPSHOT_H
 
-#include <limits.h>
-#include <sys/stat.h>
+#include <sys/types.h>
 
-#include "proto/base/base.h"
+#include "node/runner/watch/file_list.h"
 
-enum { SNAPSHOT_COUNT_MAX = 16384 };
+// Name of the entry that identifies the watched directory itself. Its changes start no run.
+#define SNAPSHOT_DIRECTORY "."
 
-struct snapshot_entry {
-    char name[NAME_MAX + 1]; // file name, or "" if the watched path is a single file rather than a directory
-    dev_t device;
-    ino_t inode;
-    off_t size;
-    struct timespec changed; // modification time
+enum { SNAPSHOT_CONTENT_SIZE_MAX = 64 * 1024 }; // bytes of a file's content that are compared
+
+enum snapshot_file_system {
+    SNAPSHOT_LOCAL,
+    SNAPSHOT_FAT,    // has no stable inode numbers
+    SNAPSHOT_REMOTE, // network or FUSE: likewise, and writers may be invisible; a single file is also read
+    SNAPSHOT_KERNEL,
 };
 
 struct snapshot {
-    struct snapshot_entry *entries; // owned; sorted by name
-    size_t count, capacity;
+    struct file_list
+        files; // sorted; a file's kind is `create` if it appeared after a nonzero `since_ms`, otherwise 0
+    enum snapshot_file_system file_system;
     dev_t device; // device and inode of the watched path; 0 if it does not exist
     ino_t inode;
-    int problem; // errno if the path or one of its entries could not be read, otherwise 0
+    bool is_special; // the path is a device, FIFO or socket
+    int problem;     // errno or WATCH_TOO_MANY_FILES if `files` is incomplete, otherwise 0
 };
 
-struct snapshot_change {
-    uint32_t kind;           // one bit of enum definition_file_change
-    char name[NAME_MAX + 1]; // name of the changed file; for a move, its new name
-};
-
-struct snapshot_changes {
-    struct snapshot_change *items; // owned
-    size_t count, capacity;
-};
-
-// Takes a snapshot of `path`; it is empty if the path does not exist. A NULL `pattern` matches all names.
-void snapshot_take(const char *path, const char *pattern, struct snapshot *ret);
-void snapshot_deinit(struct snapshot *snapshot); // safe on a zeroed snapshot
-
-// Returns the changes between two snapshots, filtered by the bit mask `wanted`. A renamed file counts as a
-// move.
-struct snapshot_changes snapshot_compare(const struct snapshot *before, const struct snapshot *after,
-                                         uint32_t wanted);
+// Takes a snapshot of `path`. A NULL `pattern` matches all names. Links within a directory are not followed.
+void snapshot_take(const char *path, const char *pattern, int64_t since_ms, struct snapshot *ret);
+// Returns true if two fingerprints belong to the same inode, as far as the file system tells.
+bool snapshot_is_same_file(uint64_t a, uint64_t b);
 
 #endif

@@ -6,238 +6,285 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/inotify.h>
-#include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/os/clock.h"
 #include "node/os/file.h"
-#include "node/runner/watch/file_name_batch.h"
-#include "proto/codec/wire.h"
+#include "node/runner/watch/change_tracker.h"
+#include "node/runner/watch/watch_report_format.h"
+#include "proto/base/limits.h"
+#include "proto/base/name_validation.h"
 #include "proto/record/definition.h"
 
 enum {
-    EVENTS = IN_CREATE | IN_MODIFY | IN_ATTRIB | IN_CLOSE_WRITE | IN_DELETE | IN_MOVE | IN_DELETE_SELF |
-             IN_MOVE_SELF
+    CHANGE_EVENTS = IN_CREATE | IN_MODIFY | IN_ATTRIB | IN_CLOSE_WRITE | IN_DELETE | IN_MOVE |
+                    IN_DELETE_SELF | IN_MOVE_SELF,
+    EVENT_SCAN_MS = 50, // minimum interval between scans that inotify events cause
 };
 
 struct watch {
     const char *path, *pattern; // a NULL pattern matches all names
-    uint32_t wanted;
-    uint64_t quiet_ms, throttle_ms;
-    int inotify;    // -1 if inotify is unavailable; the watcher then only polls
-    int retirement; // signalfd for WATCH_RETIRE_SIGNAL
-    dev_t device;
-    ino_t inode; // device and inode that inotify currently watches
-    struct snapshot seen;
-    struct batch pending;
-    uint64_t changed_ms;  // when the last change was seen
-    uint64_t reported_ms; // time of the last change report, or 0 if none
+    uint64_t quiet_ms;          // 0 for the default
+    int64_t since_ms;           // 0 once the files that existed before have been reported
+    int inotify;                // -1 if inotify is unavailable; the watcher then only polls
+    int inotify_watch;
+    struct snapshot latest; // without its files
+    struct tracker tracker;
+    struct tracker_file moved;         // the flags of the file that is being renamed
+    uint64_t scanned_ms, scan_cost_ms; // when the last scan ended, and how long it took
+    uint64_t scan_at_ms;
     bool is_state_sent;
-    int sent_problem; // the errno last reported to the runner, or 0 if the path was readable
+    int sent_problem; // the problem last reported to the runner, or 0
     // Time at which the watched path's error status began to differ from the one last reported, or 0 if they
     // agree
     uint64_t differs_since_ms;
 };
 
-// Adds a new inotify watch if the path now refers to a different inode.
-static void update_inotify(struct watch *watch, const struct snapshot *now)
+static bool matches(const struct watch *watch, const char *name)
 {
-    if (watch->inotify < 0 || (now->device == watch->device && now->inode == watch->inode))
+    return !watch->pattern || name_glob(watch->pattern, name);
+}
+
+// --- open files ---
+
+// Asks the kernel, which grants a read lease only on a file that nobody has open for writing. Only root and
+// the file's owner may ask, and remote file systems refuse for other reasons. In those cases goes by inotify,
+// which does not know of writers on other machines or of those that have been idle since the watcher started.
+static bool is_open_for_writing(void *context, const struct tracker_file *file)
+{
+    const struct watch *watch = context;
+    char path[PATH_MAX];
+    struct stat status;
+    snprintf(path, sizeof path, "%s%s%s", watch->path, file->name[0] ? "/" : "", file->name);
+    if (watch->latest.file_system == SNAPSHOT_KERNEL || (file->name[0] ? lstat : stat)(path, &status) != 0 ||
+        !S_ISREG(status.st_mode))
+        return false;
+    if (watch->latest.file_system == SNAPSHOT_REMOTE)
+        return file->is_written;
+    bool may_ask = geteuid() == 0 || geteuid() == status.st_uid;
+    int fd = may_ask ? open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
+    int error = fd < 0 ? EACCES : fcntl(fd, F_SETLEASE, F_RDLCK) == 0 ? 0 : errno;
+    file_close_fd(&fd); // also ends the lease
+    return error == EAGAIN || (error && (file->is_written || (file->is_opened && !status.st_size)));
+}
+
+static void note_event(struct watch *watch, const struct inotify_event *event, const char *name)
+{
+    struct tracker *tracker = &watch->tracker;
+    for (size_t i = 0; event->mask & IN_Q_OVERFLOW && i < tracker->count; i++)
+        tracker->files[i].is_opened = tracker->files[i].is_written = false; // their closing may be lost
+    bool is_relevant = event->mask & IN_Q_OVERFLOW || !name[0] || matches(watch, name);
+    if (is_relevant && event->mask & (CHANGE_EVENTS | IN_Q_OVERFLOW))
+        watch->scan_at_ms =
+            MIN_OF(watch->scan_at_ms, watch->scanned_ms + EVENT_SCAN_MS + 10 * watch->scan_cost_ms);
+    if (!is_relevant || event->mask & IN_ISDIR || event->wd != watch->inotify_watch ||
+        tracker->count > 2 * (size_t)LIMIT_WATCHED_FILE_COUNT_MAX) {
+        watch->moved = (struct tracker_file){0};
         return;
-    watch->device = now->device;
-    watch->inode = now->inode;
-    if (now->inode)
-        (void)inotify_add_watch(watch->inotify, watch->path, EVENTS); // on failure, periodic scans still work
+    }
+    struct tracker_file *file = tracker_get(tracker, name);
+    if (event->mask & IN_MOVED_TO) {
+        file->is_opened = watch->moved.is_opened;
+        file->is_written = watch->moved.is_written;
+    }
+    watch->moved = event->mask & IN_MOVED_FROM ? *file : (struct tracker_file){0};
+    file->was_absent |= (event->mask & (IN_DELETE | IN_MOVED_FROM)) != 0;
+    file->is_opened |= (event->mask & IN_OPEN) != 0;
+    file->is_written |= (event->mask & IN_MODIFY) != 0;
+    if (event->mask & (IN_CLOSE | IN_DELETE | IN_MOVED_FROM))
+        file->is_opened = false;
+    if (event->mask & (IN_CLOSE_WRITE | IN_DELETE | IN_MOVED_FROM | IN_DELETE_SELF))
+        file->is_written = false;
 }
 
-static void scan(struct watch *watch, uint64_t now_ms)
+// Reads the queued inotify events, but not so many that a flood of them could hold up the scans.
+static void read_events(struct watch *watch)
 {
-    struct snapshot now;
-    snapshot_take(watch->path, watch->pattern, &now);
-    update_inotify(watch, &now);
-    struct snapshot_changes changes = snapshot_compare(&watch->seen, &now, watch->wanted);
-    for (size_t i = 0; i < changes.count; i++)
-        batch_add(&watch->pending, &changes.items[i]);
-    if (changes.count)
-        watch->changed_ms = now_ms;
-    free(changes.items);
-    snapshot_deinit(&watch->seen);
-    watch->seen = now;
+    char events[16384];
+    ssize_t size = 0;
+    for (int i = 0; i < 64 && (size = read(watch->inotify, events, sizeof events)) > 0; i++) {
+        struct inotify_event event;
+        for (size_t at = 0; at + sizeof event <= (size_t)size; at += sizeof event + event.len) {
+            memcpy(&event, &events[at], sizeof event);
+            note_event(watch, &event, event.len ? &events[at + sizeof event] : "");
+        }
+    }
 }
 
-// Returns the earliest time at which the pending report may be written.
-static uint64_t ready_ms(const struct watch *watch)
+// Moves the inotify watch to the inode that the path refers to now. On failure, periodic scans still work.
+static void update_inotify(struct watch *watch)
 {
-    uint64_t quiet_ms = watch->changed_ms + watch->quiet_ms;
-    return watch->reported_ms ? MAX_OF(quiet_ms, watch->reported_ms + watch->throttle_ms) : quiet_ms;
+    int added = inotify_add_watch(watch->inotify, watch->path, CHANGE_EVENTS | IN_OPEN | IN_CLOSE_NOWRITE);
+    if (added == watch->inotify_watch)
+        return;
+    (void)inotify_rm_watch(watch->inotify, watch->inotify_watch);
+    watch->inotify_watch = added;
+    for (size_t i = 0; i < watch->tracker.count; i++)
+        watch->tracker.files[i].is_opened = watch->tracker.files[i].is_written = false;
 }
 
-// Writes the pending changes if they are due. Returns false if the output is closed.
-static bool report_changes(struct watch *watch, uint64_t now_ms)
+// --- reports ---
+
+// Writes a report and clears `entries`. A closed output is noticed by wait_for_scan.
+static void write_report(enum watch_report_type type, int problem, struct buffer *entries)
 {
-    struct watch_report report = {0};
-    if (!watch->pending.count || now_ms < ready_ms(watch))
-        return true;
-    batch_report(&watch->pending, &report);
-    batch_deinit(&watch->pending);
-    watch->reported_ms = now_ms;
-    return write(STDOUT_FILENO, &report, sizeof report) == (ssize_t)sizeof report;
+    struct watch_report report = {.type = type, .problem = problem, .size = (uint32_t)entries->size};
+    if (entries->size)
+        memcpy(report.entries, entries->data, entries->size);
+    buffer_clear(entries);
+    (void)!write(STDOUT_FILENO, &report, sizeof report);
 }
 
-// Returns the errno to report. A missing file is no error if the trigger only waits for it to appear.
-static int problem_of(const struct watch *watch)
+static void report_files(const struct file_list *files)
 {
-    const uint32_t others = DEFINITION_FILE_CHANGE | DEFINITION_FILE_REMOVE;
-    bool awaits_creation = !watch->pattern && !(watch->wanted & others);
-    return awaits_creation && watch->seen.problem == ENOENT ? 0 : watch->seen.problem;
+    CLEANUP(buffer_deinit) struct buffer entries = {0};
+    for (size_t i = 0; i < files->count; i++) {
+        const struct file_entry *file = &files->items[i];
+        bool is_new_name = file->kind == DEFINITION_FILE_MOVE && file->fingerprint; // stays with the old name
+        if (!is_new_name && entries.size + 2 * (size_t)FILE_LIST_ENTRY_SIZE_MAX > WATCH_REPORT_ENTRIES_SIZE)
+            write_report(WATCH_REPORT_FILES_PART, 0, &entries);
+        file_list_encode_entry(file, &entries);
+    }
+    write_report(WATCH_REPORT_FILES, 0, &entries);
 }
 
-// Tells the runner that the watched path has become unreadable or readable again, once this has lasted
-// WATCH_STATE_MS. Returns false if the output is closed.
-static bool report_state(struct watch *watch, uint64_t now_ms)
+// Reports the files that are older than the trigger as unchanged.
+static void report_baseline(struct watch *watch, const struct file_list *found)
 {
-    const struct watch_report report = {.problem = problem_of(watch)};
-    if (watch->is_state_sent && report.problem == watch->sent_problem) {
+    CLEANUP(file_list_deinit) struct file_list old = {0};
+    for (size_t i = 0; i < found->count; i++) {
+        struct tracker_file *file = tracker_get(&watch->tracker, found->items[i].name);
+        if (found->items[i].kind || file->known)
+            continue;
+        *file = (struct tracker_file){.name = file->name, .known = file->current, .current = file->current};
+        file_list_append(&old, file->name, file->known, 0);
+    }
+    report_files(&old);
+    watch->since_ms = 0;
+}
+
+// Returns the problem to report. A missing file is none if the trigger only waits for it to appear.
+static int problem_of(const struct watch *watch, const struct tracker_file *oldest, uint64_t now_ms)
+{
+    const uint32_t of_content = DEFINITION_FILE_CHANGE | DEFINITION_FILE_WRITE,
+                   wanted = watch->tracker.wanted;
+    if (watch->latest.problem == ENOENT && !watch->pattern &&
+        !(wanted & (of_content | DEFINITION_FILE_REMOVE)))
+        return 0;
+    if (watch->latest.problem)
+        return watch->latest.problem;
+    if (watch->latest.is_special && wanted & of_content)
+        return WATCH_SPECIAL_FILE;
+    return oldest && now_ms - oldest->waiting_ms > watch->tracker.quiet_ms + WATCH_WAIT_MS ? WATCH_NEVER_READY
+                                                                                           : 0;
+}
+
+// Tells the runner that a problem has begun or ended, once this has lasted WATCH_STATE_MS.
+static void report_state(struct watch *watch, const struct tracker_file *oldest, uint64_t now_ms)
+{
+    CLEANUP(buffer_deinit) struct buffer entries = {0};
+    int problem = problem_of(watch, oldest, now_ms);
+    if (watch->is_state_sent && problem == watch->sent_problem) {
         watch->differs_since_ms = 0;
-        return true;
+        return;
     }
     if (!watch->differs_since_ms)
         watch->differs_since_ms = now_ms;
     if (watch->is_state_sent && now_ms - watch->differs_since_ms < WATCH_STATE_MS)
-        return true;
+        return;
     watch->is_state_sent = true;
-    watch->sent_problem = report.problem;
+    watch->sent_problem = problem;
     watch->differs_since_ms = 0;
-    return write(STDOUT_FILENO, &report, sizeof report) == (ssize_t)sizeof report;
-}
-
-// --- state transfer for hot upgrades ---
-
-static void code_name(struct wire *wire, char name[NAME_MAX + 1])
-{
-    uint8_t size = wire->out ? (uint8_t)strlen(name) : 0;
-    WIRE_NUMBER(wire, size, 1);
-    wire_bytes(wire, name, size);
-    name[size] = 0;
-}
-
-static void code_entry(struct wire *wire, struct snapshot_entry *entry)
-{
-    code_name(wire, entry->name);
-    WIRE_NUMBER(wire, entry->device, 8);
-    WIRE_NUMBER(wire, entry->inode, 8);
-    WIRE_NUMBER(wire, entry->size, 8);
-    WIRE_NUMBER(wire, entry->changed.tv_sec, 8);
-    WIRE_NUMBER(wire, entry->changed.tv_nsec, 8);
-}
-
-// Serializes or deserializes the watcher state. Different versions exchange it, so add new fields only at the
-// end.
-static void code_state(struct wire *wire, struct watch *watch)
-{
-    struct snapshot *seen = &watch->seen;
-    struct batch *pending = &watch->pending;
-    uint16_t seen_count = (uint16_t)seen->count, pending_count = (uint16_t)pending->count;
-    WIRE_NUMBER(wire, seen_count, 2);
-    WIRE_NUMBER(wire, pending_count, 2);
-    for (size_t i = 0; i < seen_count; i++)
-        code_entry(wire, wire->out ? &seen->entries[i] : APPEND(seen->entries, seen->count, seen->capacity));
-    for (size_t i = 0; i < pending_count; i++) {
-        struct snapshot_change *change =
-            wire->out ? &pending->items[i] : APPEND(pending->items, pending->count, pending->capacity);
-        WIRE_NUMBER(wire, change->kind, 1);
-        code_name(wire, change->name);
-    }
-    WIRE_NUMBER(wire, pending->unnamed, 4);
-    WIRE_NUMBER(wire, watch->changed_ms, 8);
-    WIRE_NUMBER(wire, watch->reported_ms, 8);
-}
-
-static void retire(struct watch *watch)
-{
-    CLEANUP(buffer_deinit) struct buffer out = {0};
-    struct wire wire = wire_writing(&out);
-    buffer_add(&out, &(struct watch_report){.problem = -1}, sizeof(struct watch_report));
-    code_state(&wire, watch);
-    fwrite(out.data, 1, out.size, stdout);
-    fflush(stdout);
-}
-
-// Loads the previous watcher's state from standard input. Returns false if there was none or its state is
-// incomplete.
-static bool inherit(struct watch *watch)
-{
-    CLEANUP(buffer_deinit) struct buffer input = {0};
-    struct watch_report report;
-    // Switch stdin to blocking mode, because the runner left the pipe non-blocking.
-    (void)fcntl(STDIN_FILENO, F_SETFL, 0);
-    (void)file_read(STDIN_FILENO, SIZE_MAX - 1, &input);
-    struct wire wire = wire_reading(buffer_view(&input));
-    do
-        reader_copy(&wire.reader, &report, sizeof report);
-    while (!wire.reader.failed && report.problem >= 0 && write(STDOUT_FILENO, &report, sizeof report) > 0);
-    code_state(&wire, watch);
-    if (wire.reader.failed) {
-        snapshot_deinit(&watch->seen);
-        batch_deinit(&watch->pending);
-    }
-    return !wire.reader.failed;
-}
-
-static int open_retirement(void)
-{
-    sigset_t set;
-    sigemptyset(&set);
-    sigaddset(&set, WATCH_RETIRE_SIGNAL);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    return signalfd(-1, &set, SFD_CLOEXEC);
+    if (oldest && problem == WATCH_NEVER_READY)
+        file_list_encode_entry(&(struct file_entry){.name = oldest->name}, &entries);
+    write_report(WATCH_REPORT_STATUS, problem, &entries);
 }
 
 // --- main loop ---
 
-// Waits for an inotify event or the next deadline. Returns true if the process should exit, because its
-// output is closed or it has handed its state to a new watcher.
-static bool wait_for_event(struct watch *watch, uint64_t now_ms)
+static void scan(struct watch *watch)
 {
-    uint64_t wait_ms = WATCH_SCAN_MS;
-    char events[4096];
-    struct pollfd ready[3] = {{.fd = STDOUT_FILENO},
-                              {.fd = watch->inotify, .events = POLLIN},
-                              {.fd = watch->retirement, .events = POLLIN}};
-    if (watch->pending.count)
-        wait_ms = MIN_OF(wait_ms, ready_ms(watch) > now_ms ? ready_ms(watch) - now_ms : 0);
-    poll(ready, COUNT_OF(ready), (int)wait_ms);
-    if (ready[2].revents)
-        retire(watch);
-    if (ready[2].revents || ready[0].revents & (POLLERR | POLLHUP))
-        return true;
-    while (watch->inotify >= 0 && read(watch->inotify, events, sizeof events) > 0)
-        ; // discard the events; the next scan finds the changes
-    return false;
+    CLEANUP(file_list_deinit) struct file_list changes = {0};
+    struct tracker *tracker = &watch->tracker;
+    uint64_t began_ms = clock_now_ms();
+    update_inotify(watch);
+    read_events(watch);
+    snapshot_take(watch->path, watch->pattern, watch->since_ms, &watch->latest);
+    // A value of the kernel is complete whenever it is read, and may never be the same twice.
+    bool needs_quiet = watch->latest.file_system != SNAPSHOT_KERNEL;
+    tracker->quiet_ms = watch->quiet_ms || !needs_quiet ? watch->quiet_ms : (uint64_t)WATCH_QUIET_MS_DEFAULT;
+    watch->scanned_ms = clock_now_ms();
+    watch->scan_cost_ms = watch->scanned_ms - began_ms;
+    watch->scan_at_ms = watch->scanned_ms + MAX_OF((uint64_t)WATCH_SCAN_MS, 50 * watch->scan_cost_ms);
+    bool is_compared = tracker_update(tracker, &watch->latest, watch->scanned_ms);
+    if (is_compared && watch->since_ms)
+        report_baseline(watch, &watch->latest.files);
+    file_list_deinit(&watch->latest.files);
+    if (is_compared) {
+        tracker_collect(tracker, watch->scanned_ms, &changes);
+        watch->scan_at_ms = MIN_OF(watch->scan_at_ms, MAX_OF(tracker_ready_ms(tracker),
+                                                             watch->scanned_ms + 4 * watch->scan_cost_ms));
+    }
+    if (changes.count)
+        report_files(&changes);
+    report_state(watch, is_compared ? tracker_find_oldest(tracker) : NULL, watch->scanned_ms);
+}
+
+// Reads inotify events until the next scan is due. Returns false if the output is closed.
+static bool wait_for_scan(struct watch *watch)
+{
+    for (;;) {
+        struct pollfd ready[2] = {{.fd = STDOUT_FILENO}, {.fd = watch->inotify, .events = POLLIN}};
+        uint64_t now_ms = clock_now_ms(),
+                 wait_ms = watch->scan_at_ms > now_ms ? watch->scan_at_ms - now_ms : 0;
+        poll(ready, COUNT_OF(ready), (int)MIN_OF(wait_ms, (uint64_t)INT_MAX));
+        if (ready[0].revents || !wait_ms)
+            return !ready[0].revents;
+        read_events(watch);
+    }
+}
+
+// Loads the files that the runner knows. Those that no longer match the pattern are reported as forgotten.
+static bool load_known(struct watch *watch)
+{
+    CLEANUP(buffer_deinit) struct buffer input = {0};
+    CLEANUP(file_list_deinit) struct file_list known = {0}, forgotten = {0};
+    if (file_read(STDIN_FILENO, SIZE_MAX - 1, &input) != 0 || !file_list_decode(buffer_view(&input), &known))
+        return false;
+    close(STDIN_FILENO);
+    for (size_t i = 0; i < known.count; i++) {
+        const struct file_entry *entry = &known.items[i];
+        if (matches(watch, entry->name) || strcmp(entry->name, SNAPSHOT_DIRECTORY) == 0) {
+            struct tracker_file *file = tracker_get(&watch->tracker, entry->name);
+            file->known = file->current = entry->fingerprint;
+        } else if (!watch->since_ms) {
+            file_list_append(&forgotten, entry->name, 0, 0);
+        }
+    }
+    if (forgotten.count)
+        report_files(&forgotten);
+    return true;
 }
 
 int watch_main(const char *const arguments[WATCH_ARGUMENT_COUNT])
 {
     struct watch watch = {.path = arguments[0],
                           .pattern = arguments[1][0] ? arguments[1] : NULL,
-                          .wanted = (uint32_t)strtoull(arguments[2], NULL, 10),
+                          .tracker = {.wanted = (uint32_t)strtoull(arguments[2], NULL, 10),
+                                      .is_open = is_open_for_writing,
+                                      .context = &watch},
                           .quiet_ms = strtoull(arguments[3], NULL, 10),
-                          .throttle_ms = strtoull(arguments[4], NULL, 10),
-                          .inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC),
-                          .retirement = open_retirement()};
+                          .since_ms = strtoll(arguments[4], NULL, 10),
+                          .inotify_watch = -1};
     signal(SIGPIPE, SIG_IGN);
-    if (!watch.quiet_ms)
-        watch.quiet_ms = WATCH_QUIET_MS_DEFAULT;
-    if (inherit(&watch))
-        scan(&watch, clock_now_ms());
-    else
-        snapshot_take(watch.path, watch.pattern, &watch.seen);
-    update_inotify(&watch, &watch.seen);
-    while (report_state(&watch, clock_now_ms()) && report_changes(&watch, clock_now_ms()) &&
-           !wait_for_event(&watch, clock_now_ms()))
-        scan(&watch, clock_now_ms());
-    batch_deinit(&watch.pending);
-    snapshot_deinit(&watch.seen);
-    return 0;
+    signal(SIGIO, SIG_IGN); // sent if a writer opens a file in the instant in which we hold a lease on it
+    bool is_loaded = load_known(&watch);
+    watch.inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    while (is_loaded && wait_for_scan(&watch))
+        scan(&watch);
+    tracker_deinit(&watch.tracker);
+    return is_loaded ? 0 : 1;
 }

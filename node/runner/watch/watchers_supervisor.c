@@ -1,6 +1,8 @@
 #include "node/runner/watch/watchers_supervisor.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,15 +10,22 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "crdt/hlc_stamp.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/spawn.h"
+#include "node/runner/watch/watch_report_format.h"
+#include "proto/base/sorted_array.h"
+
+// A new trigger runs for files that came after its definition was signed, but at most this long before the
+// definition reached this node.
+enum { NEW_TRIGGER_PAST_MS = 10000 };
 
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child)
 {
-    *watchers =
-        (struct watchers){.verified = verified, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
+    *watchers = (struct watchers){
+        .verified = verified, .child = child, .directory = -1, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
 // Kills the watcher and closes its pipe. Its pid stays recorded, so that its exit is treated as a crash and
@@ -25,31 +34,208 @@ static void kill_watcher(struct watchers_item *item)
 {
     if (item->pid)
         kill(item->pid, SIGKILL);
-    if (item->former_pid)
-        kill(item->former_pid, SIGKILL);
     file_close_fd(&item->output); // closing also removes it from the epoll set
+    item->is_receiving = false;
 }
 
 static void stop_watcher(struct watchers_item *item)
 {
     kill_watcher(item);
-    item->pid = item->former_pid = 0;
+    item->pid = 0;
+}
+
+static struct watchers_item *add_item(struct watchers *watchers)
+{
+    struct watchers_item *item = base_alloc(1, sizeof *item);
+    item->output = item->state.log.fd = -1;
+    *APPEND(watchers->items, watchers->count, watchers->capacity) = item;
+    return item;
+}
+
+static void free_item(struct watchers_item *item)
+{
+    stop_watcher(item);
+    watch_state_close(&item->state);
+    free(item);
+}
+
+static void delete_item(struct watchers *watchers, size_t at)
+{
+    watch_state_remove_log(&watchers->items[at]->state);
+    free_item(watchers->items[at]);
+    SORTED_REMOVE(watchers->items, watchers->count, at);
+}
+
+static int load_item(struct watchers *watchers, const char *name)
+{
+    struct watch_state *state = &add_item(watchers)->state;
+    int r = watch_state_open(state, watchers->directory, name);
+    if (r != 0 && r != -EBADMSG)
+        return r;
+    if (r != 0 || state->log.damaged_bytes)
+        process_log(EFFECT_WARNING, "runner/%s is damaged: a file trigger may miss or repeat some changes",
+                    name);
+    if (!state->path)
+        delete_item(watchers, watchers->count - 1);
+    return 0;
+}
+
+int watchers_open(struct watchers *watchers, int directory)
+{
+    int r = 0, fd = openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *folder = fd < 0 ? NULL : fdopendir(fd);
+    watchers->directory = directory;
+    if (!folder) {
+        r = -errno;
+        file_close_fd(&fd);
+        return r;
+    }
+    for (const struct dirent *entry; r == 0 && (entry = readdir(folder));)
+        // A name with a dot is what an interrupted compaction left behind; the next one replaces it.
+        if (strncmp(entry->d_name, WATCH_STATE_PREFIX, strlen(WATCH_STATE_PREFIX)) == 0 &&
+            !strchr(entry->d_name, '.'))
+            r = load_item(watchers, entry->d_name);
+    closedir(folder);
+    return r;
 }
 
 void watchers_deinit(struct watchers *watchers)
 {
     for (size_t i = 0; i < watchers->count; i++)
-        stop_watcher(&watchers->items[i]);
+        free_item(watchers->items[i]);
+    background_sync_close(watchers->sync);
     file_close_fd(&watchers->ready);
     free(watchers->items);
-    free(watchers->changes);
-    *watchers = (struct watchers){.ready = -1};
+    *watchers = (struct watchers){.directory = -1, .ready = -1};
+}
+
+// --- definitions ---
+
+static bool is_of_job(const struct watchers_item *item, const struct definition *definition)
+{
+    char job[NAME_JOB_SIZE];
+    name_join_job(definition->namespace_name, definition->name, job);
+    return item->state.incarnation == definition->incarnation && strcmp(item->state.job, job) == 0;
+}
+
+// Finds a state of the job that watches the trigger's path and that no other trigger of definition `id` uses.
+static struct watchers_item *find_unused(const struct watchers *watchers, const struct definition *definition,
+                                         const struct hash *id, size_t trigger, bool needs_same_pattern)
+{
+    const struct definition_trigger *wanted = &definition->triggers[trigger];
+    for (size_t i = 0; i < watchers->count; i++) {
+        struct watchers_item *item = watchers->items[i];
+        if (!hash_equal(&item->definition, id) && is_of_job(item, definition) &&
+            strcmp(item->state.path, wanted->path) == 0 &&
+            (!needs_same_pattern || strcmp(item->state.pattern, wanted->name ? wanted->name : "") == 0))
+            return item;
+    }
+    return NULL;
+}
+
+static struct watchers_item *add_new(struct watchers *watchers, const struct definition *definition,
+                                     size_t trigger)
+{
+    struct watchers_item *item = add_item(watchers);
+    struct watch_state *state = &item->state;
+    const char *pattern = definition->triggers[trigger].name;
+    int64_t wall_ms = MAX_OF(clock_wall_ms(), (int64_t)NEW_TRIGGER_PAST_MS + 1); // keeps since_ms above 0
+    name_join_job(definition->namespace_name, definition->name, state->job);
+    state->incarnation = definition->incarnation;
+    state->path = base_copy_text(definition->triggers[trigger].path);
+    state->pattern = base_copy_text(pattern ? pattern : "");
+    state->since_ms =
+        MAX_OF(MIN_OF(stamp_wall_ms(definition->stamp), wall_ms), wall_ms - NEW_TRIGGER_PAST_MS);
+    return item;
+}
+
+static bool is_bound(const struct watchers *watchers, const struct hash *id, size_t trigger)
+{
+    for (size_t i = 0; i < watchers->count; i++)
+        if (hash_equal(&watchers->items[i]->definition, id) && watchers->items[i]->trigger == trigger)
+            return true;
+    return false;
+}
+
+// Gives each file trigger the state with its path and pattern. Unless `is_exact`, settles for one with
+// another pattern, or else a new one.
+static void bind_triggers(struct watchers *watchers, const struct definition *definition,
+                          const struct hash *id, bool is_exact)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        if (definition->triggers[i].kind != DEFINITION_FILE || is_bound(watchers, id, i))
+            continue;
+        struct watchers_item *item = find_unused(watchers, definition, id, i, is_exact);
+        if (!item && is_exact)
+            continue;
+        item = item ? item : add_new(watchers, definition, i);
+        item->definition = *id;
+        item->trigger = (uint16_t)i;
+        item->is_enabled = false; // until the new definition has been authorized
+        item->retry_ms = item->returned_ms = 0;
+    }
+}
+
+bool watchers_register(struct watchers *watchers, const struct hash *definition)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition decoded;
+    bool has_some = false;
+    if (!rollback_has_definition(&watchers->verified->rollback, definition) ||
+        !definition_cache_decode(&watchers->verified->definitions, definition, &arena, &decoded))
+        return false;
+    bind_triggers(watchers, &decoded, definition, true);
+    bind_triggers(watchers, &decoded, definition, false);
+    for (size_t i = watchers->count; i-- > 0;) {
+        struct watchers_item *item = watchers->items[i];
+        if (hash_equal(&item->definition, definition)) {
+            item->is_reported = false; // the network process may have restarted and lost the status
+            has_some = true;
+        } else if (is_of_job(item, &decoded)) {
+            if (item->state.pending_count)
+                process_log(EFFECT_WARNING, "job %s no longer watches %s: %zu changed files there get no run",
+                            item->state.job, item->state.path, item->state.pending_count);
+            delete_item(watchers, i);
+        }
+    }
+    return has_some;
+}
+
+static bool is_job_deleted(const struct watchers *watchers, const struct watch_state *state)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    const struct rollback_entry *latest =
+        name_split_job(state->job, namespace_name, name)
+            ? rollback_find(&watchers->verified->rollback, namespace_name, name)
+            : NULL;
+    return latest && rollback_incarnation(latest) > state->incarnation;
+}
+
+void watchers_prune(struct watchers *watchers, bool is_stopping)
+{
+    for (size_t i = watchers->count; i-- > 0;) {
+        struct watchers_item *item = watchers->items[i];
+        if (is_job_deleted(watchers, &item->state)) {
+            delete_item(watchers, i);
+        } else if (is_stopping ||
+                   !rollback_has_definition(&watchers->verified->rollback, &item->definition)) {
+            watchers_disable(item, REASON_NONE, "");
+            item->definition = (struct hash){{0}};
+        }
+    }
+}
+
+// --- processes ---------------------------------------------------------------
+
+static void set_problem(struct watchers_item *item, const char *reason)
+{
+    reason_copy(item->problem, sizeof item->problem, reason);
 }
 
 bool watchers_has(const struct watchers *watchers, pid_t pid)
 {
     for (size_t i = 0; i < watchers->count; i++)
-        if (watchers->items[i].pid == pid || watchers->items[i].former_pid == pid)
+        if (watchers->items[i]->pid == pid)
             return true;
     return false;
 }
@@ -57,9 +243,7 @@ bool watchers_has(const struct watchers *watchers, pid_t pid)
 void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms)
 {
     for (size_t i = 0; i < watchers->count; i++) {
-        struct watchers_item *item = &watchers->items[i];
-        if (item->former_pid == pid)
-            item->former_pid = 0;
+        struct watchers_item *item = watchers->items[i];
         if (item->pid != pid)
             continue;
         item->pid = 0;
@@ -67,120 +251,42 @@ void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms)
         item->deaths = now_ms - item->started_ms >= WATCHERS_STABLE_MS ? 1 : item->deaths + 1;
         uint64_t wait_ms = (uint64_t)WATCHERS_RETRY_MS_MIN << MIN_OF(item->deaths, 9u);
         item->retry_ms = now_ms + MIN_OF(wait_ms, (uint64_t)WATCHERS_RETRY_MS_MAX);
+        if (item->deaths > 1)
+            set_problem(item, reason_make(REASON_WATCH_DIED, item->state.path).packed);
     }
 }
 
-const struct watchers_change *watchers_find(const struct watchers *watchers, const struct hash *token)
+static size_t count_running(const struct watchers *watchers)
 {
-    return FIND_BY(watchers->changes, watchers->change_count, token, token);
-}
-
-void watchers_consume(struct watchers *watchers, const struct hash *token)
-{
-    for (size_t i = 0; i < watchers->change_count; i++)
-        if (hash_equal(&watchers->changes[i].token, token))
-            // Stop resending the change, but keep it, because a retry of the run may need it.
-            watchers->changes[i].sent_ms = UINT64_MAX;
-}
-
-// --- processes ---------------------------------------------------------------
-
-static struct watchers_item *find_item(const struct watchers *watchers, const struct hash *definition,
-                                       uint16_t trigger)
-{
+    size_t count = 0;
     for (size_t i = 0; i < watchers->count; i++)
-        if (hash_equal(&watchers->items[i].definition, definition) && watchers->items[i].trigger == trigger)
-            return &watchers->items[i];
-    return NULL;
+        count += watchers->items[i]->pid != 0;
+    return count;
 }
 
-static void send_status(struct watchers *watchers, const struct watchers_item *item)
+static struct hash hash_arguments(const struct definition_trigger *trigger, const struct account *user)
 {
-    struct frame frame = {.kind = FRAME_WATCH};
-    frame.start = (struct frame_start){
-        .definition = item->definition, .trigger = item->trigger, .cause = FRAME_FILE, .attempt = 1};
-    memcpy(frame.reason, item->error, sizeof frame.reason);
-    child_send(watchers->child, &frame);
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-watcher");
+    hasher_add_text(&hasher, trigger->name ? trigger->name : "");
+    hasher_add_text(&hasher, user->name);
+    hasher_add_u64(&hasher, trigger->changes);
+    hasher_add_u64(&hasher, trigger->quiet_ms);
+    return hasher_finish(&hasher);
 }
 
-// Sets the watcher's status and reports it if it changed. `reason` is an encoded reason for the failure, or
-// "" if the watcher works.
-static void set_status(struct watchers *watchers, struct watchers_item *item, const char *reason)
+static void start_watcher(struct watchers *watchers, struct watchers_item *item,
+                          const struct definition_trigger *trigger, const struct account *user,
+                          uint64_t now_ms)
 {
-    char text[FRAME_REASON_SIZE];
-    reason_copy(text, sizeof text, reason);
-    if (item->is_reported && strcmp(text, item->error) == 0)
-        return;
-    item->is_reported = true;
-    memcpy(item->error, text, sizeof item->error);
-    send_status(watchers, item);
-}
-
-static void add(struct watchers *watchers, const struct hash *definition, uint16_t trigger)
-{
-    if (watchers->count == WATCHERS_COUNT_MAX) {
-        process_log(EFFECT_WARNING, "more than %d file triggers on this node: ignoring one",
-                    WATCHERS_COUNT_MAX);
-        return;
-    }
-    *APPEND(watchers->items, watchers->count, watchers->capacity) =
-        (struct watchers_item){.definition = *definition, .trigger = trigger, .output = -1};
-}
-
-static void listen_to(const struct watchers *watchers, const struct watchers_item *item)
-{
-    struct epoll_event wanted = {.events = EPOLLIN};
-    if (item->output >= 0)
-        (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output, &wanted);
-}
-
-void watchers_adopt(struct watchers *watchers, const struct watchers_item *item)
-{
-    *APPEND(watchers->items, watchers->count, watchers->capacity) = *item;
-    watchers->items[watchers->count - 1].is_adopted = true;
-    listen_to(watchers, item);
-}
-
-// Tells a watcher process from before a hot upgrade to hand over its state and exit. Its pipe must be removed
-// from the epoll set explicitly: closing it would not do so, because the new watcher also has it open.
-static void retire(const struct watchers *watchers, struct watchers_item *item)
-{
-    (void)epoll_ctl(watchers->ready, EPOLL_CTL_DEL, item->output, NULL);
-    close(item->output);
-    kill(item->pid, WATCH_RETIRE_SIGNAL);
-    item->former_pid = item->pid;
-}
-
-void watchers_register(struct watchers *watchers, const struct hash *definition)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition decoded;
-    if (!definition_cache_decode(&watchers->verified->definitions, definition, &arena, &decoded))
-        return;
-    for (size_t i = 0; i < decoded.trigger_count; i++) {
-        const struct watchers_item *item = find_item(watchers, definition, (uint16_t)i);
-        if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
-            add(watchers, definition, (uint16_t)i);
-        else if (item && item->error[0])
-            // Send the error again, because the network process may have restarted and lost it.
-            send_status(watchers, item);
-    }
-}
-
-void watchers_enable(struct watchers *watchers, struct watchers_item *item,
-                     const struct definition *definition, const struct account *user, uint64_t now_ms)
-{
-    bool is_needed = !item->pid || (item->is_adopted && item->output >= 0);
-    if (!is_needed || now_ms < item->retry_ms)
-        return;
-    const struct definition_trigger *trigger = &definition->triggers[item->trigger];
-    char changes[24], quiet[24], throttle[24];
+    CLEANUP(buffer_deinit) struct buffer known = {0};
+    char changes[24], quiet[24], since[24];
     snprintf(changes, sizeof changes, "%u", (unsigned)trigger->changes);
     snprintf(quiet, sizeof quiet, "%llu", (unsigned long long)trigger->quiet_ms);
-    snprintf(throttle, sizeof throttle, "%llu", (unsigned long long)trigger->throttle_ms);
-    const char *const words[] = {
-        "/proc/self/exe", WATCH_ARGUMENT, trigger->path, trigger->name ? trigger->name : "",
-        changes,          quiet,          throttle,      NULL};
+    snprintf(since, sizeof since, "%lld", (long long)item->state.since_ms);
+    watch_state_encode_known(&item->state, &known);
+    const char *const words[] = {"/proc/self/exe", WATCH_ARGUMENT, trigger->path, item->state.pattern,
+                                 changes,          quiet,          since,         NULL};
     char *const environment[] = {NULL};
     char *argv[COUNT_OF(words)];
     // Copy the pointers to drop const. This is safe, because exec does not modify the strings.
@@ -190,161 +296,120 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
                                           .path = "/",
                                           .account = user,
                                           .directory = "/",
-                                          .input = item->pid ? item->output : 0};
+                                          .standard_input = buffer_view(&known)};
     struct spawn_process process;
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
-        set_status(watchers, item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
+        set_problem(item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
         item->retry_ms = now_ms + WATCHERS_RETRY_MS_MAX;
         return;
     }
     close(process.errors);
-    if (item->pid)
-        retire(watchers, item);
-    item->is_adopted = false;
     item->pid = process.pid;
     item->output = process.output;
     item->started_ms = now_ms;
-    listen_to(watchers, item);
+    (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output, &(struct epoll_event){.events = EPOLLIN});
 }
 
-void watchers_disable(struct watchers *watchers, struct watchers_item *item, enum reason_code user_error,
-                      const char *user)
+void watchers_enable(struct watchers *watchers, struct watchers_item *item,
+                     const struct definition *definition, const struct account *user, uint64_t now_ms)
+{
+    const struct definition_trigger *trigger = &definition->triggers[item->trigger];
+    const struct hash arguments = hash_arguments(trigger, user);
+    if (!hash_equal(&arguments, &item->arguments))
+        stop_watcher(item);
+    item->arguments = arguments;
+    item->wanted = trigger->changes;
+    item->throttle_ms = trigger->throttle_ms;
+    item->is_enabled = true;
+    if (item->pid || now_ms < item->retry_ms)
+        return;
+    if (count_running(watchers) == WATCHERS_COUNT_MAX) {
+        set_problem(item, reason_make(REASON_WATCH_TOO_MANY, trigger->path, WATCHERS_COUNT_MAX).packed);
+        return;
+    }
+    item->write_error = item->state.log.failed && item->state.log.fd >= 0 ? -EIO : 0;
+    if (item->state.log.fd < 0)
+        item->write_error = watch_state_create(&item->state, watchers->directory);
+    if (!item->write_error)
+        item->write_error = watch_state_set_pattern(&item->state, trigger->name ? trigger->name : "");
+    if (item->write_error)
+        item->retry_ms = now_ms + WATCHERS_WRITE_RETRY_MS;
+    else
+        start_watcher(watchers, item, trigger, user, now_ms);
+}
+
+void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user)
 {
     stop_watcher(item);
-    if (user_error)
-        set_status(watchers, item,
-                   reason_make(REASON_WATCH_FAILED, "", reason_make(user_error, user).packed).packed);
-    else
-        set_status(watchers, item, "");
+    item->is_enabled = false;
+    item->returned_ms = item->returns = 0;
+    set_problem(item, user_error
+                          ? reason_make(REASON_WATCH_FAILED, "", reason_make(user_error, user).packed).packed
+                          : "");
 }
 
-// --- file changes ---
+// --- reports ---
 
-// Copies a file name for display, replacing unprintable bytes with '?'.
-static void print_name(const char *name, char out[WATCHERS_NAME_SIZE])
-{
-    bool is_text = name_is_text(bytes_of_text(name), NAME_MAX);
-    size_t size = strnlen(name, WATCHERS_NAME_SIZE - 1);
-    while (is_text && name[size] && size && ((uint8_t)name[size] & 0xc0) == 0x80)
-        size--; // do not split a UTF-8 character
-    for (size_t i = 0; i < size; i++) {
-        uint8_t c = (uint8_t)name[i];
-        out[i] = c < ' ' || c == 0x7f || (c >= 0x80 && !is_text) ? '?' : name[i];
-    }
-    out[size] = 0;
-}
-
-// Formats a change report, such as "create a.csv" or "create a.csv and 3 more".
-static void print_change(const struct watch_report *report, char out[FRAME_NAME_SIZE])
-{
-    char name[WATCHERS_NAME_SIZE] = "";
-    uint32_t kind = 0;
-    const char *first = watch_report_next(report, NULL, &kind);
-    print_name(first, name);
-    snprintf(out, FRAME_NAME_SIZE, "%s %s", definition_file_change_text(kind), name);
-    if (report->count > 1)
-        snprintf(out + strlen(out), FRAME_NAME_SIZE - strlen(out), " and %u more", report->count - 1);
-}
-
-static void send_change(struct watchers *watchers, struct watchers_change *change, uint64_t now_ms)
-{
-    struct frame frame = {.kind = FRAME_FILE_CHANGED};
-    frame.start = (struct frame_start){.definition = change->definition,
-                                       .trigger = change->trigger,
-                                       .cause = FRAME_FILE,
-                                       .cause_record = change->token,
-                                       .attempt = 1};
-    print_change(&change->report, frame.file_change);
-    change->sent_ms = now_ms;
-    child_send(watchers->child, &frame);
-}
-
-// Converts the errno value that a watcher reported into a status for the user.
-static void handle_status(struct watchers *watchers, struct watchers_item *item, int problem)
+static struct reason explain_problem(const struct watchers *watchers, const struct watchers_item *item,
+                                     int problem, const struct file_list *files)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition;
-    if (!definition_cache_decode(&watchers->verified->definitions, &item->definition, &arena, &definition))
-        return;
-    const struct definition_trigger *trigger = &definition.triggers[item->trigger];
-    bool is_folder = trigger->name && trigger->name[0];
-    struct reason reason = {0};
-    if (problem == EACCES)
-        reason = reason_make(REASON_WATCH_UNREADABLE, trigger->path, definition.user);
-    else if (problem == ENOENT)
-        reason = reason_make(is_folder ? REASON_WATCH_NO_DIRECTORY : REASON_WATCH_NO_FILE, trigger->path);
-    else if (problem)
-        reason = reason_make(REASON_WATCH_ERROR, trigger->path,
-                             problem == ENOTDIR ? "not a directory" : strerror(problem));
-    set_status(watchers, item, reason.packed);
+    struct definition definition = {0};
+    const char *path = item->state.path;
+    char name[WATCHERS_NAME_SIZE] = "";
+    switch (problem) {
+    case 0:
+        return (struct reason){0};
+    case WATCH_TOO_MANY_FILES:
+        return reason_make(REASON_WATCH_TOO_MANY_FILES, path, LIMIT_WATCHED_FILE_COUNT_MAX);
+    case WATCH_SPECIAL_FILE:
+        return reason_make(REASON_WATCH_SPECIAL_FILE, path);
+    case WATCH_NEVER_READY:
+        watchers_print_name(files->count ? files->items[0].name : "", name);
+        return reason_make(REASON_WATCH_NEVER_READY, name[0] ? name : path, WATCH_WAIT_MS);
+    case EACCES:
+        (void)definition_cache_decode(&watchers->verified->definitions, &item->definition, &arena,
+                                      &definition);
+        return reason_make(REASON_WATCH_UNREADABLE, path, definition.user);
+    case ENOENT:
+        return reason_make(item->state.pattern[0] ? REASON_WATCH_NO_DIRECTORY : REASON_WATCH_NO_FILE, path);
+    default:
+        return reason_make(REASON_WATCH_ERROR, path,
+                           problem == ENOTDIR ? "not a directory" : strerror(problem));
+    }
 }
 
-static void handle_report(struct watchers *watchers, const struct watchers_item *item,
+// Returns false if the report is malformed or cannot be saved. The next watcher then finds its changes again.
+static bool handle_report(struct watchers *watchers, struct watchers_item *item,
                           const struct watch_report *report)
 {
-    if (!watch_report_is_valid(report) || !report->count ||
-        watchers->change_count == WATCHERS_CHANGE_COUNT_MAX) {
-        if (!watchers->lost_count++)
-            process_log(EFFECT_WARNING,
-                        "file changes arrive faster than their jobs can run; some were dropped");
-        return;
+    CLEANUP(file_list_deinit) struct file_list files = {0};
+    if (report->size > sizeof report->entries ||
+        !file_list_decode(bytes_of(report->entries, report->size), &files))
+        return false;
+    if (report->type == WATCH_REPORT_STATUS) {
+        set_problem(item, explain_problem(watchers, item, report->problem, &files).packed);
+        return true;
     }
-    struct watchers_change *change =
-        APPEND(watchers->changes, watchers->change_count, watchers->change_capacity);
-    *change = (struct watchers_change){.definition = item->definition,
-                                       .trigger = item->trigger,
-                                       .report = *report,
-                                       .wall_ms = clock_wall_ms(),
-                                       .seen_ms = clock_now_ms()};
-    clock_entropy(change->token.b, sizeof change->token.b);
-    send_change(watchers, change, change->seen_ms);
+    item->is_receiving = report->type == WATCH_REPORT_FILES_PART;
+    item->write_error = watch_state_add(&item->state, &files, item->wanted);
+    if (!item->write_error && !item->is_receiving)
+        item->write_error = watch_state_end_baseline(&item->state);
+    return !item->write_error;
 }
 
 void watchers_read(struct watchers *watchers)
 {
     for (size_t i = 0; i < watchers->count; i++) {
-        struct watchers_item *item = &watchers->items[i];
+        struct watchers_item *item = watchers->items[i];
         struct watch_report report;
-        ssize_t size = item->output < 0 ? 0 : read(item->output, &report, sizeof report);
-        if (size == (ssize_t)sizeof report && watch_report_is_valid(&report) && !report.count)
-            handle_status(watchers, item, report.problem);
-        else if (size == (ssize_t)sizeof report)
-            handle_report(watchers, item, &report);
-        else if (item->output >= 0 && (size >= 0 || errno != EAGAIN))
-            kill_watcher(item); // the watcher exited or sent a malformed report
+        if (item->output < 0)
+            continue;
+        ssize_t size = read(item->output, &report, sizeof report);
+        if (size < 0 && errno == EAGAIN)
+            continue;
+        if (size != (ssize_t)sizeof report || !handle_report(watchers, item, &report))
+            kill_watcher(item);
     }
-}
-
-static void forget_old(struct watchers *watchers, uint64_t now_ms)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < watchers->change_count; i++)
-        if (now_ms - watchers->changes[i].seen_ms < WATCHERS_CHANGE_MS)
-            watchers->changes[kept++] = watchers->changes[i];
-    watchers->change_count = kept;
-    if (!kept)
-        watchers->lost_count = 0;
-}
-
-void watchers_prune(struct watchers *watchers, bool is_stopping)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < watchers->count; i++) {
-        if (!is_stopping &&
-            rollback_has_definition(&watchers->verified->rollback, &watchers->items[i].definition))
-            watchers->items[kept++] = watchers->items[i];
-        else
-            stop_watcher(&watchers->items[i]);
-    }
-    watchers->count = kept;
-}
-
-void watchers_tick(struct watchers *watchers, uint64_t now_ms)
-{
-    forget_old(watchers, now_ms);
-    for (size_t i = 0; i < watchers->change_count; i++)
-        if (watchers->changes[i].sent_ms != UINT64_MAX &&
-            now_ms - watchers->changes[i].sent_ms >= WATCHERS_RESEND_MS)
-            send_change(watchers, &watchers->changes[i], now_ms);
 }

@@ -1,97 +1,115 @@
-// watchers_supervisor.h - file triggers: supervises one watcher process per trigger and holds the changes
-// that they report.
+// watchers_supervisor.h - file triggers: supervises one watcher process per trigger, and offers the changes
+// that they report to the network process until a run has handled them.
 //
-// A watcher runs as the job's user (node/runner/watch/watch_and_debounce.h). Each change that it reports gets
-// an unguessable token and is resent to the network process until a START names the token, for at most
-// WATCHERS_CHANGE_MS. A file-triggered start is therefore accepted only for a change seen on this node, and
-// only once. A watcher's status is reported when it changes and whenever the definition is received again.
-// Watching starts when a definition with a file trigger arrives, and stops when the job is replaced, paused
-// or not allowed here. A watcher that dies is restarted with exponential backoff.
+// A watcher runs as the job's user (watch_and_debounce.h); the runner never touches a watched path. Reported
+// changes go into the trigger's durable state (watch_state.h). From there they leave in batches, each with an
+// unguessable token that a START must name. A trigger has at most one batch that has not started, so the
+// changes that arrive while the job is busy or paused share the next run. Every batch is offered again and
+// again (FRAME_FILE_CHANGED) until the network process says how its run ended (FRAME_FILE_SETTLED).
+//
+// A trigger's status is reported when it changes and whenever the definition is received again. A watcher
+// runs while its job may run here, and is restarted with exponential backoff if it dies.
 #ifndef NODE_RUNNER_WATCH_WATCHERS_SUPERVISOR_H
 #define NODE_RUNNER_WATCH_WATCHERS_SUPERVISOR_H
 
 #include <sys/types.h>
 
+#include "node/runner/disk/background_sync.h"
 #include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
 #include "node/runner/watch/watch_and_debounce.h"
-#include "node/runner/watch/watch_report_format.h"
+#include "node/runner/watch/watch_state.h"
 #include "proto/reason/reason.h"
 
 enum {
-    WATCHERS_COUNT_MAX = 64, // watcher processes
-    WATCHERS_CHANGE_COUNT_MAX = 256,
-    WATCHERS_CHANGE_MS = 600 * 1000,
-    WATCHERS_RESEND_MS = 2000,
+    WATCHERS_COUNT_MAX = 64,        // watcher processes
+    WATCHERS_BATCH_COUNT_MAX = 128, // batches of one trigger whose runs are in progress or await a retry
     WATCHERS_RETRY_MS_MIN = 1000,
     WATCHERS_RETRY_MS_MAX = 300 * 1000,
     WATCHERS_STABLE_MS = 60 * 1000, // if a watcher ran this long before it died, its restart delay is reset
-    WATCHERS_NAME_SIZE = 81,        // buffer for a file name in messages
+    WATCHERS_RETURN_MS_MAX = 3600 * 1000, // longest delay before the files of a refused run are offered again
+    WATCHERS_WRITE_RETRY_MS = 5000,       // delay before a batch that could not be written is made again
+    WATCHERS_NAME_SIZE = 81,              // buffer for a file name in messages
 };
 
-struct watchers_item { // one file trigger of one definition
-    struct hash definition;
+struct watchers_item { // one file trigger of one job
+    struct watch_state state;
+    struct hash definition; // the job's current definition, or zero if it has not been received yet
     uint16_t trigger;
-    pid_t pid;       // watcher process, or 0 if none is running
-    int output;      // read end of the watcher's pipe, or -1
-    bool is_adopted; // the watcher was inherited in a hot upgrade
-    // Pid of the old watcher process while it passes its state to its replacement after a hot upgrade, or 0
-    pid_t former_pid;
+    uint32_t wanted; // bits of enum definition_file_change
+    uint64_t throttle_ms;
+    bool is_enabled; // the job may run here
+
+    pid_t pid;             // watcher process, or 0 if none is running
+    int output;            // read end of the watcher's pipe, or -1
+    struct hash arguments; // hash of the arguments and user of the watcher
     uint64_t started_ms, retry_ms;
     unsigned deaths;
-    bool is_reported; // the watcher's status has been reported
-    // Why watching fails, as an encoded reason (proto/reason/reason.h); "" if it works or is disabled
-    char error[FRAME_REASON_SIZE];
-};
+    bool is_receiving; // the watcher is in the middle of a list of changes
 
-struct watchers_change {
-    struct hash token;
-    struct hash definition;
-    uint16_t trigger;
-    struct watch_report report;
-    int64_t wall_ms;
-    uint64_t seen_ms, sent_ms; // monotonic
+    uint64_t batched_ms;  // when the latest batch was made, or 0
+    uint64_t returned_ms; // no batch is made before this time, after returned batches or a write error
+    unsigned returns;     // batches returned since one started
+
+    int write_error; // -errno if the latest write of the state failed, otherwise 0
+    char
+        problem[FRAME_REASON_SIZE]; // why watching fails, as an encoded reason (proto/reason/reason.h), or ""
+    char status[FRAME_REASON_SIZE]; // the status last sent to the network process
+    bool is_reported;               // `status` is valid
 };
 
 struct watchers {
     struct verified_records *verified; // borrowed; the source of definitions
     struct child *child; // borrowed; the network process, which receives file changes and watcher status
-    struct watchers_item *items; // owned
+    int directory;       // borrowed; DIR/runner
+    struct watchers_item **items; // owned, as is each item
     size_t count, capacity;
-    struct watchers_change *changes; // owned; pending file changes, oldest first
-    size_t change_count, change_capacity;
-    uint64_t lost_count; // number of reports dropped because the list was full
-    int ready;           // epoll descriptor for all watcher pipes, or -1
+    struct background_sync *sync; // owned; NULL until the first batch
+    bool is_syncing;
+    int ready; // epoll descriptor for all watcher pipes and for `sync`, or -1
 };
 
+// --- triggers and their watchers (watchers_supervisor.c) ---
+
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child);
+// Loads the states in `directory`. Logs those that are damaged. Returns 0 or -errno.
+int watchers_open(struct watchers *watchers, int directory) WARN_UNUSED;
 void watchers_deinit(struct watchers *watchers); // kills all watchers
-// Takes over a watcher process that was started before a hot upgrade. A new watcher soon replaces it, without
-// missing a change (watch_and_debounce.h).
-void watchers_adopt(struct watchers *watchers, const struct watchers_item *item);
-// Registers the file triggers of a definition that was just accepted.
-void watchers_register(struct watchers *watchers, const struct hash *definition);
+// Registers the file triggers of a definition that was just accepted. Each continues the job's state for the
+// same path, if there is one. The job's other states are deleted. Returns false if it has no file trigger.
+bool watchers_register(struct watchers *watchers, const struct hash *definition);
 void watchers_read(struct watchers *watchers); // call when `ready` is readable
-// Ends and removes the watches whose definition is no longer current; all of them if `is_stopping`.
+// Deletes the states of deleted jobs. Ends the watchers of replaced definitions; all of them if
+// `is_stopping`.
 void watchers_prune(struct watchers *watchers, bool is_stopping);
-// Starts the item's watcher as `user`, unless one is running or a restart is not yet due. Call only if the
-// job may run on this node.
+// Starts the item's watcher as `user`, unless it is running or a restart is not yet due. Call only if the job
+// may run on this node.
 void watchers_enable(struct watchers *watchers, struct watchers_item *item,
                      const struct definition *definition, const struct account *user, uint64_t now_ms);
 // Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
 // looked up, or is REASON_NONE.
-void watchers_disable(struct watchers *watchers, struct watchers_item *item, enum reason_code user_error,
-                      const char *user);
-// Discards expired file changes, and resends to the network process those that have not yet started a run.
-// Call once a second.
-void watchers_tick(struct watchers *watchers, uint64_t now_ms);
+void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user);
 bool watchers_has(const struct watchers *watchers, pid_t pid);
 // Call for every reaped child, to detect that a watcher has exited.
 void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms);
-// Returns the file change with this token, or NULL.
-const struct watchers_change *watchers_find(const struct watchers *watchers, const struct hash *token);
-// Stops resending a file change to the network process, because a run has been started for it.
-void watchers_consume(struct watchers *watchers, const struct hash *token);
+
+// --- batches (watchers_batches.c) ---
+
+// Makes the batches that are due and collects their sync. A batch is first offered when it is durable.
+// Call on every turn of the loop.
+void watchers_advance(struct watchers *watchers, uint64_t now_ms);
+// Offers all batches again, and reports changes of status. Call once a second.
+void watchers_tick(struct watchers *watchers);
+// Returns the batch with this token if it was made for the given job and path, otherwise NULL. It is valid
+// until watchers_advance or watchers_settle.
+const struct watch_batch *watchers_find(const struct watchers *watchers, const struct hash *token,
+                                        const struct definition *definition, const char *path);
+// Records that the run of a batch has started or ended. Ignores tokens of other causes.
+void watchers_set_progress(struct watchers *watchers, const struct hash *token, enum frame_batch progress);
+// Removes a batch. Unless `is_handled`, its files are offered again, in a batch with a new token.
+void watchers_settle(struct watchers *watchers, const struct hash *token, bool is_handled, uint64_t now_ms);
+// Copies a file name for display, replacing unprintable bytes with '?'.
+void watchers_print_name(const char *name, char out[WATCHERS_NAME_SIZE]);
 
 #endif

@@ -114,8 +114,8 @@ class Restart(fleet_case.FleetCase):
         os.mkdir(folder)
         for name in "stays", "gone":
             pathlib.Path(folder, name).touch()
-        self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all",
-                     "--shell", f"echo $KATYDID_FILE >> {seen}")
+        self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all", "--file-on", "create",
+                     "--file-on", "remove", "--shell", f'echo "$KATYDID_FILE" >> {seen}')
         former, = fleet.wait_until(self.watchers, 30, "the path is watched")
         pathlib.Path(folder, "a").touch()
         processes.send(former, signal.SIGSTOP)  # ensure that only the new watcher sees the next change
@@ -123,9 +123,6 @@ class Restart(fleet_case.FleetCase):
         self.restart_as(other)
         pathlib.Path(folder, "b").touch()
         os.unlink(f"{folder}/gone")
-        fleet.wait_until(lambda: len([pid for pid in processes.children_of(self.one.runner)
-                                      if "watch-process" in processes.command_of(pid)]) == 2, 30, "a new watcher is running")
-        processes.send(former, signal.SIGCONT)
         fleet.wait_until(lambda: len(lines_of(seen)) >= 3, 30, "all changes are reported")
         self.assertEqual(sorted(lines_of(seen)), [f"{folder}/{name}" for name in ("a", "b", "gone")])
         fleet.wait_until(lambda: [processes.executable_of(pid) for pid in self.watchers()] == [other], 30, "the old watcher has exited")

@@ -56,7 +56,8 @@ class Files(fleet_case.FleetCase):
         return [self.one.run("logs", row["run"], "--raw").stdout.strip() for row in runs]
 
     def test_matching_file_triggers_job_after_settling(self):
-        self.add("ingest", "--file", self.folder, "--file-match", "*.csv", "--quiet-for", "1s")
+        self.add("ingest", "--file", self.folder, "--file-match", "*.csv", "--quiet-for", "1s",
+                 *(f"--file-on={kind}" for kind in ("create", "change", "move", "remove")))
         self.write("ignored.txt")
         for i in range(5):
             self.write("a.csv", "x" * i)
@@ -86,9 +87,10 @@ class Files(fleet_case.FleetCase):
         time.sleep(0.5)
         for i in range(1000):
             self.write(f"{i:0100}")
-        named, more = map(int, self.outputs("count", 1)[0].split())
-        self.assertEqual(named + more, 1000)
-        self.assertGreater(named, 30)
+        count = lambda: [tuple(map(int, output.split())) for output in self.outputs("count", 2)]
+        fleet.wait_until(lambda: sum(named for named, _ in count()) == 1000, 60, "all files are named")
+        self.assertGreater(count()[0][0], 30)
+        self.assertEqual(count()[-1][1], 0)
 
     def problem(self, job):
         return next(row["problem"] for row in self.one.ask("jobs") if row["name"] == job)

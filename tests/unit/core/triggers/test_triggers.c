@@ -107,12 +107,52 @@ static void a_file_that_changed_starts_its_job_once(void **state)
     seen.start.definition = job->spec.definition_id;
     seen.start.cause_record.b[0] = 1;
     triggers_on_file(&core->schedule, &seen);
-    triggers_on_file(&core->schedule, &seen); // the runner repeats the event until a START refers to it
+    triggers_on_file(&core->schedule, &seen); // the runner repeats the event until it is settled
     assert_int_equal(job->pending.count, 1);
     seen.start.definition.b[0] ^= 1; // an event for a superseded definition
     seen.start.cause_record.b[0] = 2;
     triggers_on_file(&core->schedule, &seen);
     assert_int_equal(job->pending.count, 1);
+}
+
+// Offers a batch, and returns the answer: 1 if its files are handled, 0 if they are returned, or -1 for none.
+static int offer_batch(const struct job *job, uint8_t token, enum frame_batch batch)
+{
+    const struct frame offer = {.kind = FRAME_FILE_CHANGED,
+                                .batch = batch,
+                                .start = {.definition = job->spec.definition_id, .cause_record = {{token}}}};
+    triggers_on_file(&core->schedule, &offer);
+    const struct frame *answer = support_core_next_frame(core, FRAME_FILE_SETTLED);
+    return answer ? answer->ok : -1;
+}
+
+static void files_are_returned_unless_a_run_or_a_policy_handled_them(void **state)
+{
+    (void)state;
+    static const struct definition_trigger on_file = {
+        .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
+    static const struct {
+        enum ledger_status status;
+        enum reason_code reason;
+        int is_handled;
+    } CASES[] = {{LEDGER_MISSED, REASON_SUSPENDED_TOO_LONG, 0},
+                 {LEDGER_CANCELLED, REASON_CANCELLED_BEFORE_START, 1},
+                 {LEDGER_SKIPPED, REASON_BUSY_RUNNING, 1}};
+    struct job *job = job_with(&on_file, DEFINITION_SPREAD_ONE);
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        uint8_t token = (uint8_t)(i + 1);
+        assert_int_equal(offer_batch(job, token, FRAME_BATCH_WAITING), -1);
+        assert_int_equal(offer_batch(job, token, FRAME_BATCH_WAITING), -1);
+        const struct attempts_key key = job->pending.items[0].key;
+        jobs_clear_pending(&core->jobs, job);
+        schedule_close(&core->schedule, job, &key, CASES[i].status, reason_make(CASES[i].reason).packed);
+        assert_int_equal(offer_batch(job, token, FRAME_BATCH_WAITING), CASES[i].is_handled);
+        support_core_drain(core);
+    }
+    // After a long stop, the runs of these batches are no longer in memory.
+    assert_int_equal(offer_batch(job, 10, FRAME_BATCH_STARTED), 0);
+    assert_int_equal(offer_batch(job, 11, FRAME_BATCH_ENDED), 1);
+    assert_int_equal(job->pending.count, 0);
 }
 
 static void watch_error_is_reported_once(void **state)
@@ -203,6 +243,7 @@ int main(void)
         SUPPORT_CORE_TEST(boot_job_that_cannot_run_waits_an_hour),
         SUPPORT_CORE_TEST(boot_trigger_needs_a_job_tied_to_a_node),
         SUPPORT_CORE_TEST(a_file_that_changed_starts_its_job_once),
+        SUPPORT_CORE_TEST(files_are_returned_unless_a_run_or_a_policy_handled_them),
         SUPPORT_CORE_TEST(watch_error_is_reported_once),
         SUPPORT_CORE_TEST(leaving_member_triggers_matching_jobs),
         SUPPORT_CORE_TEST(old_membership_event_does_not_trigger),

@@ -35,16 +35,14 @@ struct world {
     struct agent_dir dir;
     int control, requester;
     struct processes processes;
-    struct watchers watches;
     struct upgrade_state upgrade;
 };
 
 static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
-    world->watches.ready = -1;
-    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->requester,
-                                            &world->processes, &world->watches};
+    world->upgrade =
+        (struct upgrade_state){&world->dir, &world->control, &world->requester, &world->processes};
     return world;
 }
 
@@ -54,7 +52,6 @@ static void free_world(struct world *world)
         free(world->processes.items[i]);
     free(world->processes.items);
     free(world->processes.shared.tree.dying);
-    free(world->watches.items);
     free(world);
 }
 
@@ -87,8 +84,6 @@ static void fill(struct world *world)
                                 .user_ms = 30,
                                 .frozen_ms = 40,
                                 .start = {.cause = FRAME_SCHEDULED, .attempt = 2}}});
-    watchers_adopt(&world->watches,
-                   &(struct watchers_item){.trigger = 1, .pid = 4343, .output = -1, .error = "waits"});
 }
 
 static struct buffer form_1(void)

@@ -20,12 +20,13 @@ static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **sta
         _exit(1);
     close(ends[1]);
     watchers_init(watches, NULL, NULL);
-    *APPEND(watches->items, watches->count, watches->capacity) =
-        (struct watchers_item){.pid = pid, .output = ends[0]};
+    struct watchers_item *item = base_alloc(1, sizeof *item);
+    *item = (struct watchers_item){.state.log.fd = -1, .pid = pid, .output = ends[0]};
+    *APPEND(watches->items, watches->count, watches->capacity) = item;
     watchers_read(watches);
     assert_int_equal(waitpid(pid, NULL, 0), pid);
     watchers_ended(watches, pid, 1);
-    assert_true(watches->items[0].retry_ms >= WATCHERS_RETRY_MS_MIN);
+    assert_true(item->retry_ms >= WATCHERS_RETRY_MS_MIN);
     watchers_deinit(watches);
 }
 

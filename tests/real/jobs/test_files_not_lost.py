@@ -1,0 +1,163 @@
+# test_files_not_lost.py - file triggers lose no change to a stop, crash, edit, pause, full queue or large folder.
+import glob
+import os
+import pathlib
+import time
+
+import fleet
+import fleet_case
+
+
+class FilesNotLost(fleet_case.FleetCase):
+    def setUp(self):
+        self.one = self.fleet.node("one")
+        self.one.init()
+        self.one.start("--slots", "1")
+        self.folder, self.seen, self.gate = (self.fleet.path(name) for name in ("in", "seen", "gate"))
+        self.until_gate = f"until [ -e {self.gate} ]; do sleep 0.1; done"
+        os.mkdir(self.folder, 0o755)
+        pathlib.Path(self.seen).touch()
+        os.chmod(self.seen, 0o666)
+
+    def add(self, *options, path=None, before=":", quiet="100ms", user="root"):
+        self.one.run("add", "ingest", "--file", path or self.folder, "--quiet-for", quiet, "--node", "one", "--user", user,
+                     *options, "--shell", f'{before}; echo "$KATYDID_FILE" >> {self.seen}')
+        fleet.wait_until(lambda: self.state() and self.state()[0][0] > 100, 20, "the path is watched")
+
+    def state(self):
+        """Returns the size and modification time of each trigger's state on disk."""
+        found = [os.stat(path) for path in glob.glob(os.path.join(self.one.directory, "runner", "watch-*"))]
+        return [(status.st_size, status.st_mtime_ns) for status in found]
+
+    def write(self, name):
+        pathlib.Path(self.folder, name).write_text("x", encoding="utf-8")
+
+    def handled(self):
+        return sorted(os.path.basename(line) for line in pathlib.Path(self.seen).read_text(encoding="utf-8").splitlines())
+
+    def expect(self, *names):
+        """Waits until the job has been given these files, each once, and no others."""
+        fleet.wait_until(lambda: len(self.handled()) >= len(names), 60, f"{len(names)} files are handled")
+        self.assertEqual(self.handled(), sorted(names))
+
+    def wait_idle(self):
+        fleet.wait_until(lambda: all(row["outcome"] for row in self.one.runs("ingest")), 30, "all runs have ended")
+
+    def wait_open_run(self):
+        fleet.wait_until(lambda: any(not row["outcome"] for row in self.one.runs("ingest")), 30, "a run is claimed")
+
+    def test_stop_pause_and_edit(self):
+        self.write("older-than-the-job")
+        self.add()
+        self.one.stop()
+        self.write("stopped")
+        self.one.start()
+        self.expect("stopped")
+        self.wait_idle()
+        self.one.run("pause", "ingest")
+        self.write("paused")
+        self.one.kill()
+        self.one.start()
+        self.one.run("resume", "ingest")
+        self.expect("stopped", "paused")
+        self.one.run("set", "ingest", "--quiet-for", "1h")
+        self.write("edited")
+        self.one.run("set", "ingest", "--quiet-for", "200ms")
+        self.expect("stopped", "paused", "edited")
+        self.one.run("rm", "ingest")
+        fleet.wait_until(lambda: not self.state(), 20, "the state is deleted with the job")
+
+    def test_run_that_waits_for_a_slot(self):
+        self.one.add("other", "--event", "never", "--on-lost", "report", "--shell", self.until_gate)
+        self.one.run("run", "other")
+        self.add()
+        self.write("a")
+        self.wait_open_run()
+        self.write("b")
+        self.one.run("pause", "ingest")
+        self.wait_idle()
+        self.one.run("resume", "ingest")
+        self.wait_open_run()
+        self.one.run("set", "ingest", "--quiet-for", "200ms", "--wait-limit", "1s")
+        fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 30, "a run gives up waiting")
+        self.one.run("set", "ingest", "--unset", "wait-limit")
+        self.wait_open_run()
+        self.assertEqual(self.handled(), [])
+        self.one.kill()
+        self.one.start()
+        self.expect("a", "b")
+
+    def test_run_and_retry_that_are_cut_off(self):
+        begun = self.fleet.path("begun")
+        self.add("--retry", "1", "--retry-delay", "3s", before=f'[ $KATYDID_ATTEMPT != 1 ] || exit 1; touch {begun}; {self.until_gate}')
+        self.write("a")
+        fleet.wait_until(lambda: self.one.ended("ingest", "failed"), 30, "the first attempt fails")
+        self.one.stop()
+        self.one.start()
+        fleet.wait_until(lambda: os.path.exists(begun), 30, "the retry runs")
+        self.one.kill()
+        pathlib.Path(self.gate).touch()
+        self.one.start()
+        self.expect("a")
+
+    def test_large_folder_and_no_writes_while_idle(self):
+        for number in range(20000):
+            os.mknod(f"{self.folder}/old-{number}")
+        self.add()
+        names = [f"new-{number}" for number in range(2500)]
+        for name in names:
+            self.write(name)
+        self.expect(*names)
+        self.wait_idle()
+        time.sleep(2.5)  # the last batch is settled within a second or two
+        before = self.state()
+        self.one.run("restart")
+        time.sleep(2.5)
+        self.assertEqual(self.state(), before)
+        self.expect(*names)
+
+    def test_more_runs_than_the_runner_remembers_at_once(self):
+        self.add(quiet="1ms")
+        names = [f"{number:03}" for number in range(fleet.count(20, 300))]
+        for count, name in enumerate(names):
+            self.write(name)
+            self.expect(*names[:count + 1])
+
+    def check_open_file(self):
+        with open(os.path.join(self.folder, "upload"), "wb", buffering=0) as upload:
+            self.write("first")
+            self.expect("first")
+            upload.write(b"x")
+            self.write("second")
+            self.expect("first", "second")
+        self.expect("first", "second", "upload")
+
+    def test_open_file_is_not_ready(self):
+        self.add()
+        self.check_open_file()
+
+    def test_open_file_of_another_user_is_not_ready(self):
+        self.add(user="nobody")
+        self.check_open_file()
+
+    def test_deletion_counts_only_when_asked_for(self):
+        self.add(before=f'mv "$KATYDID_FILE" {self.fleet.path("done")}')
+        self.write("a")
+        self.expect("a")
+        self.write("b")
+        self.expect("a", "b")
+        time.sleep(1)
+        self.expect("a", "b")
+
+    def test_value_of_the_kernel_is_polled_and_a_device_is_refused(self):
+        self.add(path=f"/proc/{os.getpid()}/comm")
+        pathlib.Path("/proc/self/comm").write_text("changed", encoding="utf-8")
+        self.expect("comm")
+        self.one.add("device", "--file", "/dev/null", "--node", "one", "--", "true")
+        codes = lambda: [row["problem_code"] for row in self.one.ask("jobs") if row["name"] == "device"]
+        fleet.wait_until(lambda: codes() == ["watch_special_file"], 20, "the device is reported")
+        self.one.run("status", status=1)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
