@@ -17,6 +17,7 @@ for folder in /etc /usr/local /var; do
     mount -t overlay overlay -o "lowerdir=$folder,upperdir=$0/upper$folder,workdir=$0/work$folder" $folder
 done
 mount -t tmpfs tmpfs /run
+mkdir -p /etc/netns; mount -t tmpfs tmpfs /etc/netns  # tests that run at the same time create files there
 rm -rf /var/lib/katydid /usr/local/bin/katydid
 find /etc -name 'katydid*' -prune -exec rm -r {} +
 sed -i /^katydid:/d /etc/passwd /etc/group /etc/*shadow
