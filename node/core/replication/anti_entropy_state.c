@@ -141,7 +141,7 @@ void anti_entropy_received(struct ledger *ledger, const char *name, const struct
     bool is_stale = is_offline
                         ? settled_jobs_mark_moved(&state->settled, name, &(struct settled_replicas){0}, at_ms)
                         : settled_jobs_mark_foreign(&state->settled, name, signer, at_ms);
-    bool is_compared = job && (is_offline || !settled_replicas_has(&job->keys, signer));
+    bool is_compared = job && (is_offline || !settled_replicas_expect(&job->keys, signer));
     state->serial += is_compared;
     if (is_stale || is_compared)
         anti_entropy_recheck(ledger);
@@ -155,7 +155,7 @@ static bool has_stand_ins(struct ledger *ledger, const struct settled_replicas *
 {
     const struct owner_view *view = owner_view_get(ledger->jobs);
     size_t staying = 0;
-    for (size_t i = 0; i < view->count && !earlier->is_per_node && !current->is_per_node; i++) {
+    for (size_t i = 0; i < view->count && earlier->is_per_node == current->is_per_node; i++) {
         const struct owner_view_node *node = &view->nodes[i];
         staying += settled_replicas_has(earlier, &node->rank.id) &&
                    (settled_replicas_has(current, &node->rank.id) || (node->can_store && !node->takes_work));
@@ -163,14 +163,31 @@ static bool has_stand_ins(struct ledger *ledger, const struct settled_replicas *
     return staying == OWNER_REPLICA_COUNT;
 }
 
+// Returns true if this node may have written or received a record of the occurrence since `from_ms`. An old
+// attempt without a result does not count unless it may be writing output here: only a job's replicas learn
+// how its attempts end, and each executor offers its own output.
+static bool has_changed(const struct ledger *ledger, const struct job *job, const struct attempts_row *due,
+                        int64_t from_ms)
+{
+    bool is_changed = due->settled_ms >= from_ms;
+    for (size_t i = 0; i < due->attempt_count; i++) {
+        const struct attempt *attempt = &due->attempts[i];
+        is_changed |= MAX_OF(attempt->claimed_ms, attempt->ended_ms) >= from_ms ||
+                      (attempt->status == LEDGER_OPEN && job->run_count &&
+                       attempt->generation == ledger->self->generation &&
+                       node_id_equal(&attempt->executor, &ledger->self->id));
+    }
+    return is_changed;
+}
+
 // Returns a due time from which on the job's history has all records that were written since `since_ms`. A
 // run may end long after it was due.
-static int64_t first_changed_ms(const struct job *job, int64_t since_ms)
+static int64_t first_changed_ms(const struct ledger *ledger, const struct job *job, int64_t since_ms)
 {
     int64_t from_ms = since_ms - CLOCK_HORIZON_MS, first_ms = from_ms;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (due->status != LEDGER_OPEN && due->settled_ms < from_ms && !attempts_open_above(due, 1))
+        if (!has_changed(ledger, job, due, from_ms))
             continue;
         if (due->key.due_ms)
             first_ms = MIN_OF(first_ms, due->key.due_ms);
@@ -191,13 +208,13 @@ bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job)
         return !settled;
     bool has_moved = !settled_replicas_equal(&settled->replicas, &job->keys);
     int64_t left_ms = settled->stale_ms + ANTI_ENTROPY_STALE_MS - ledger->self->wall_ms;
-    if (!local || local->spec.is_per_node || state->is_leaving || ledger->fleet->clone.is_passive ||
-        left_ms <= 0 || left_ms > ANTI_ENTROPY_STALE_MS ||
+    if (!local || state->is_leaving || ledger->fleet->clone.is_passive || left_ms <= 0 ||
+        left_ms > ANTI_ENTROPY_STALE_MS ||
         (has_moved && !has_stand_ins(ledger, &settled->replicas, &job->keys)))
         return true;
     if (has_moved && !state->stand_in_ms)
         state->stand_in_ms = ledger->self->now_ms + (uint64_t)left_ms;
-    job->recent_ms = first_changed_ms(local, settled->stale_ms);
+    job->recent_ms = first_changed_ms(ledger, local, settled->stale_ms);
     // The newest records of a former replica may be old, and the replicas would have to read all later ones.
     if (settled_replicas_has(&settled->replicas, &ledger->self->id))
         job->recent_runs =

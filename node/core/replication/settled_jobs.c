@@ -53,7 +53,12 @@ static bool has_key(const struct settled_replicas *replicas, uint32_t key)
 
 bool settled_replicas_has(const struct settled_replicas *replicas, const struct node_id *node)
 {
-    return replicas->is_per_node || has_key(replicas, node_key(node));
+    return has_key(replicas, node_key(node));
+}
+
+bool settled_replicas_expect(const struct settled_replicas *replicas, const struct node_id *signer)
+{
+    return replicas->is_per_node || settled_replicas_has(replicas, signer);
 }
 
 static bool find(const struct settled_jobs *settled, uint64_t name, size_t *ret_at)
@@ -127,7 +132,7 @@ bool settled_jobs_mark_foreign(struct settled_jobs *settled, const char *job, co
                                int64_t since_ms)
 {
     struct settled_job *found = settled_jobs_find(settled, job);
-    if (!found || settled_replicas_has(&found->replicas, node))
+    if (!found || settled_replicas_expect(&found->replicas, node))
         return false;
     mark_stale(found, since_ms);
     return true;
@@ -141,8 +146,8 @@ void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *
     for (size_t i = 0; i < settled->count; i++) {
         struct settled_job job = settled->items[i];
         job.stand_ins = 0;
-        bool is_affected =
-            has_key(&job.replicas, other) || (job.replicas.is_per_node && has_key(&job.replicas, own));
+        bool is_affected = has_key(&job.replicas, other) ||
+                           (job.replicas.is_per_node && (job.stale_ms || has_key(&job.replicas, own)));
         if (!is_affected)
             settled->items[kept++] = job;
     }

@@ -30,9 +30,11 @@ void settled_jobs_deinit(struct settled_jobs *settled);
 
 struct settled_replicas settled_replicas_of(const struct owner_rank *rank, bool is_per_node);
 bool settled_replicas_equal(const struct settled_replicas *a, const struct settled_replicas *b);
-// Returns true if the node is one of these replicas. For a job that runs on every node, returns true for any
-// node.
+// Returns true if the node is one of these replicas.
 bool settled_replicas_has(const struct settled_replicas *replicas, const struct node_id *node);
+// Returns true if `signer` itself keeps its records in sync with these replicas: it is one of them, or the
+// job runs on every node.
+bool settled_replicas_expect(const struct settled_replicas *replicas, const struct node_id *signer);
 
 // Returns the job's entry, or NULL if it was never in sync. The pointer is valid until the set changes.
 struct settled_job *settled_jobs_find(const struct settled_jobs *settled, const char *job);
@@ -53,8 +55,8 @@ bool settled_jobs_mark_moved(struct settled_jobs *settled, const char *job,
 bool settled_jobs_mark_foreign(struct settled_jobs *settled, const char *job, const struct node_id *node,
                                int64_t since_ms);
 // Marks the jobs for which `node` is a replica as no longer in sync. Does the same for jobs that run on every
-// node and for which this node (`self`) is a replica, because this node may have the only copy of a record
-// that `node` wrote. Stand-ins are forgotten, since `node` may be one.
+// node and for which this node (`self`) is a replica or may be a stand-in, because this node may have the
+// only copy of a record that `node` wrote. Stand-ins are forgotten, since `node` may be one.
 void settled_jobs_drop_node(struct settled_jobs *settled, const struct node_id *self,
                             const struct node_id *node);
 

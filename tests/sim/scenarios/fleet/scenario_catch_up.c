@@ -283,6 +283,54 @@ static void former_replica_compares_no_old_records_in_a_drain(void **state)
     scenario_end(sim);
 }
 
+// Drains each node in turn, and checks that only the last few minutes of the job "frequent" are compared.
+static void assert_drains_compare_recent_history(struct sim *sim)
+{
+    (void)take_cost(NULL);
+    for (size_t i = 0; i < 2 * sim->node_count; i++) {
+        const struct control_request drain = {.kind = CONTROL_DRAIN, .now = !(i % 2), .undo = i % 2};
+        sim_answer_free(sim_client_request(sim, sim->nodes[i / 2], &drain));
+        sim_run(sim, SECONDS(20));
+    }
+    assert_in_range(take_cost(NULL).compared_ms, 1, MINUTES(4));
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_replicas_check(sim, sim->nodes[i], "main/frequent");
+}
+
+static void drain_compares_only_recent_history_of_a_per_node_job(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 5, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "frequent",
+                                                     .every_ms = SECONDS(10),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .work = {"say=20"}});
+    sim_run(sim, MINUTES(10));
+    assert_drains_compare_recent_history(sim);
+    scenario_end(sim);
+}
+
+// The former owner never learns how the runs that it had claimed ended.
+static void drain_ignores_old_attempts_without_a_result(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 5, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "frequent", .every_ms = SECONDS(5), .work = {"for=3000"}});
+    sim_run(sim, SECONDS(30));
+    struct owner_rank rank;
+    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/frequent", &rank));
+    struct sim_node *down[] = {sim_clone_find(sim, &rank.nodes[0]), sim_clone_find(sim, &rank.nodes[1])};
+    for (size_t i = 0; i < COUNT_OF(down); i++)
+        sim_node_power_cut(down[i]);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < COUNT_OF(down); i++)
+        sim_node_switch_on(down[i]);
+    sim_run(sim, MINUTES(10));
+    assert_drains_compare_recent_history(sim);
+    scenario_end(sim);
+}
+
 // A stand-in has only the recent history at first. It must get the rest, and a returning replica what it
 // missed.
 static void drained_replica_and_its_stand_in_end_up_with_all_history(void **state)
@@ -337,6 +385,8 @@ int main(void)
         cmocka_unit_test(open_claim_that_arrives_by_catch_up_is_settled),
         cmocka_unit_test(takeover_cost_does_not_grow_with_history),
         cmocka_unit_test(former_replica_compares_no_old_records_in_a_drain),
+        cmocka_unit_test(drain_compares_only_recent_history_of_a_per_node_job),
+        cmocka_unit_test(drain_ignores_old_attempts_without_a_result),
         cmocka_unit_test(drained_replica_and_its_stand_in_end_up_with_all_history),
         cmocka_unit_test(replica_at_its_quota_still_follows_the_owner),
     };
