@@ -135,11 +135,12 @@ static const struct command COMMANDS[] = {
     COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
             .example = "run backup --wait", .takes_rest = true, COMMAND_OPTIONS(RUN),
             .details = "Arguments after `--` replace the job's own arguments for this run."),
-    COMMAND(
-        "emit", commands_emit, "NAME [-]", 1, 2, "emit an event, which starts the jobs that listen for it",
-        .example = "emit deploy --data v42", COMMAND_OPTIONS(EMIT),
-        .details = "Jobs listen with --event NAME. Unless a job sets --throttle, events start it at most 60 "
-                   "times an hour."),
+    COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
+            "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
+            COMMAND_OPTIONS(EMIT),
+            .details = "Jobs listen with --event NAME. Unless a job sets --rate or --throttle, events start "
+                       "it at most 60 "
+                       "times an hour."),
     COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
             .example = "cancel 41aa"),
 };

@@ -15,7 +15,7 @@ static const struct command_option TRIGGERS[] = {
      .help = "a fixed interval; with --every-from end, it is measured from the end of the previous run"},
     {"--at TIME", .help = "once"},
     {"--event NAME",
-     .help = "`katydid emit NAME` was run; at most 60 starts an hour unless --throttle sets the rate"},
+     .help = "`katydid emit NAME` was run; at most 60 starts an hour unless --rate or --throttle is set"},
     {"--file PATH", .help = "a file changed; requires --node or --spread all"},
     {"--boot", .help = "the machine booted; requires --node or --spread all"},
     {"--member CHANGE", .help = "a node joined, left or was declared dead"},
@@ -143,7 +143,10 @@ const struct help_topic help_topics[] = {
      "sets another, and `katydid check` shows the choice. "
      "--wait any runs after each of them, and is "
      "required to combine a wildcard with other jobs.\n\n"
-     "Each upstream job starts a downstream job at most 60 times an hour, and results older than "
+     "A job passes values by writing KEY=value lines to $KATYDID_OUTPUT; the downstream job names them with "
+     "--input VAR=JOB.KEY.\n\n"
+     "Each upstream job starts a downstream job at most --rate times an hour: by default 60, or what the "
+     "upstream schedule needs. Further runs wait. Results older than "
      "1h (the catch-up window) start nothing. In a job file, write `after: {jobs: [a, b]}` to wait "
      "for both; `after: [a, b]` is two separate triggers.\n",
      NULL},

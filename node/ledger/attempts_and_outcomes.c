@@ -381,14 +381,28 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
     return !waits && due->status != LEDGER_OPEN && !attempts_find_fanout(due);
 }
 
-enum { CAUSE_COUNT_MAX = 2048 };
-
-// Returns true if the occurrence can be evicted from memory. Manual and event-triggered ones are kept longer,
-// so that the same request or event cannot start a second run.
-static bool is_old(const struct attempts_row *due, int64_t before_ms, size_t causes)
+static int by_time(const void *a, const void *b)
 {
-    bool is_kept = !hash_is_zero(&due->key.cause) && causes <= CAUSE_COUNT_MAX;
-    return due->settled_ms < before_ms - (is_kept ? ATTEMPTS_CAUSE_KEEP_MS : 0);
+    return ORDER(*(const int64_t *)a, *(const int64_t *)b);
+}
+
+// Returns the time before which finished manual and event-triggered occurrences may be evicted. They are kept
+// longer than others, so that the same request or event cannot start a second run. The newest are kept,
+// because their causes are the ones that may still be offered, and because they count towards the job's rate.
+static int64_t causes_before_ms(const struct attempt_table *table, int64_t before_ms)
+{
+    const int64_t expired_ms = before_ms - ATTEMPTS_CAUSE_KEEP_MS;
+    size_t count = 0;
+    if (table->count <= ATTEMPTS_CAUSE_COUNT + ATTEMPTS_CAUSE_COUNT / 16) // so that few calls have to sort
+        return expired_ms;
+    AUTO_FREE int64_t *times_ms = base_alloc(table->count, sizeof *times_ms);
+    for (size_t i = 0; i < table->count; i++)
+        if (!hash_is_zero(&table->items[i].key.cause))
+            times_ms[count++] = table->items[i].settled_ms;
+    if (count <= ATTEMPTS_CAUSE_COUNT)
+        return expired_ms;
+    qsort(times_ms, count, sizeof *times_ms, by_time);
+    return MAX_OF(expired_ms, MIN_OF(times_ms[count - ATTEMPTS_CAUSE_COUNT], before_ms));
 }
 
 static const struct attempts_row *find_parent(const struct attempt_table *table,
@@ -434,18 +448,17 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
 
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
-    size_t settled = 0, kept = 0, causes = 0;
+    size_t settled = 0, kept = 0;
     evict_tasks(table, before_ms);
-    for (size_t i = 0; i < table->count; i++) {
+    const int64_t causes_ms = causes_before_ms(table, before_ms);
+    for (size_t i = 0; i < table->count; i++)
         settled += is_settled(&table->items[i], before_ms);
-        causes += !hash_is_zero(&table->items[i].key.cause);
-    }
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_row *due = &table->items[i];
-        if (is_settled(due, before_ms) && is_old(due, before_ms, causes) && settled > keep &&
+        const bool is_old = due->settled_ms < (hash_is_zero(&due->key.cause) ? before_ms : causes_ms);
+        if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             free(due->attempts);
-            causes -= !hash_is_zero(&due->key.cause);
             settled--;
             continue;
         }
@@ -486,8 +499,11 @@ void attempts_evict_oldest(struct attempt_table *table, const struct node_id *no
         if (is_evictable(table, &table->items[i], node))
             found[found_count++] = (struct finished){table->items[i].settled_ms, i};
     qsort(found, found_count, sizeof *found, by_settled);
-    for (size_t i = 0; i < MIN_OF(count, found_count); i++)
+    for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
+        if (!hash_is_zero(&table->items[found[i].index].key.cause))
+            table->forgotten_ms = MAX_OF(table->forgotten_ms, found[i].settled_ms);
+    }
     for (size_t i = 0; i < table->count; i++) {
         if (is_evicted[i])
             free(table->items[i].attempts);

@@ -25,6 +25,7 @@ enum attempts_loss { // what ended a lost attempt, according to its result
 };
 
 #define ATTEMPTS_CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
+#define ATTEMPTS_CAUSE_COUNT   4608 // finished occurrences with a cause that a job keeps within that time
 
 struct attempt {
     uint32_t number;           // counts from 1
@@ -75,6 +76,8 @@ struct attempts_row { // one occurrence and its attempts
 struct attempt_table {
     struct attempts_row *items; // owned, sorted by key
     size_t count, capacity;
+    // Latest end of an occurrence with a cause that attempts_evict_oldest() has removed, or 0
+    int64_t forgotten_ms;
     uint32_t takeover; // number of takeovers that this node has started
 };
 

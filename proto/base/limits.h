@@ -86,7 +86,8 @@ enum {
     LIMIT_PARALLEL_COUNT_MAX = 64, // maximum concurrent runs of one job on one node
     LIMIT_GROUP_COUNT_MAX = 10000, // largest concurrency limit of a group
     LIMIT_PERMIT_COUNT_MAX = 256,  // maximum permits of a concurrency group that one node holds or requests
-    LIMIT_RATE_MAX = 7200,         // largest `rate` of a job, in starts per hour
+    // Largest `rate` of a job, in starts per hour: enough to follow a job that runs every second
+    LIMIT_RATE_MAX = 4000,
     LIMIT_ATTEMPT_MAX = 64,
     // Maximum retries of one due time. Three attempts are reserved: the first one, and two reruns of a lost
     // run.

@@ -43,15 +43,16 @@
         "is run manually") \
     ROW(UPSTREAM_ARRIVED_LATE, OTHER, \
         "the result of {upstream:job} arrived {late:duration} after it ended, beyond the catch-up window") \
-    ROW(UPSTREAM_TOO_FREQUENT, OTHER, \
-        "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour, so " \
-        "dependent runs are skipped") \
+    ROW(UPSTREAM_EXPIRED, OTHER, "no node could start it within the catch-up window after {upstream:job} ended") \
+    ROW(RATE_WAITING, OTHER, \
+        "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
+        "runs wait or expire (--rate)") \
     ROW(SEE_RUNS, OTHER, "|`katydid runs {job:job}`") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
-        "expire") \
+        "expire (--rate)") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
-    ROW(EVENT_RATE_LIMIT, OTHER, "expired: the limit of {limit:number} events an hour was exceeded") \
+    ROW(RATE_EXPIRED, OTHER, "expired while waiting for the limit of {limit:number} runs an hour (--rate)") \
     /* Occurrences that may have run on another node */ \
     ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
         "earlier runs stay open until the nodes that may have run them answer[, such as {node}]") \

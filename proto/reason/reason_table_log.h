@@ -65,8 +65,6 @@
     ROW(LOG_FILE_CHANGED, OTHER, "file changed: {path}") \
     ROW(LOG_WATCH_RECOVERED, OTHER, "the watched path is accessible again") \
     ROW(LOG_EVENTS_RESUMED, OTHER, "events are no longer held back by the hourly rate limit") \
-    ROW(LOG_MEMBER_RATE_LIMIT, OTHER, \
-        "rate limit reached: more than {limit:number} membership changes per hour; the rest are queued") \
     ROW(LOG_UPSTREAM_NOT_OK, OTHER, \
         "not triggered: the outcome of upstream job {upstream:job} was {outcome}") \
     ROW(LOG_CONDITION_WAIT, OTHER, "waiting up to {limit:duration} for a condition: {condition:reason}") \

@@ -19,7 +19,7 @@ bool not_run_check_is_stuck(const struct job_facts *facts)
 // job still runs, up to that limit.
 static bool is_rate_limited(const char *problem)
 {
-    return reason_find(problem, REASON_EVENTS_QUEUED) || reason_find(problem, REASON_UPSTREAM_TOO_FREQUENT);
+    return reason_find(problem, REASON_EVENTS_QUEUED) || reason_find(problem, REASON_RATE_WAITING);
 }
 
 // Returns what the problem means for the job, such as "will not run".

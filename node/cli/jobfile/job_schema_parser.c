@@ -160,6 +160,9 @@ static const char *find_conflict(const struct definition *definition)
         return job_spread_find_conflict(definition);
     if (strcmp(definition->zone, "local") == 0 && is_anywhere)
         return "`zone: local` needs `spread: all` or `node`, to determine which node's zone applies";
+    if (definition->rate && !due_count_kind(definition, DEFINITION_EVENT) &&
+        !due_count_kind(definition, DEFINITION_AFTER) && !due_count_kind(definition, DEFINITION_MEMBER))
+        return "setting `rate` requires an event, after or member trigger";
     if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
         return "`stdin: event` requires an event trigger";
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&

@@ -213,6 +213,8 @@ struct job_events {
     // Serial number of the last processed result of the jobs that this job depends on
     // (sources/job_completions.h)
     uint64_t upstream_serial;
+    // Monotonic time at which to look again at the results that wait for the rate limit, or 0 if none does
+    uint64_t rescan_ms;
     bool awaits_boot; // a boot trigger has not fired yet for this boot of the machine
 };
 

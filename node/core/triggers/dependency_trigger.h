@@ -1,13 +1,12 @@
 // dependency_trigger.h - triggers jobs that depend on other jobs: chains and fan-in.
 //
 // sources/job_completions.h tracks upstream results, and sources/upstream_fan_in.h decides which of them make
-// a job due. Here the job's owner starts the run, provided that the results are recent enough and the hourly
-// rate limit is not exceeded.
+// a job due. Here the job's owner starts the run, provided that the results are recent enough and the job's
+// rate is not exceeded (dependency_rate.h).
 #ifndef NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
 #define NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
 
 struct job;
-struct trigger_state;
 struct schedule;
 
 // Starts runs of `job`, which this node owns, for the upstream results that it has not processed yet.
@@ -15,7 +14,5 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job);
 // Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);
-// Clears the trigger's rate-limit warning once it has expired
-void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *state);
 
 #endif

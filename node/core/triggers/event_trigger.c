@@ -4,15 +4,13 @@
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
-#include "node/core/effect.h"
-#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
-#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -53,10 +51,11 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
 static struct event_throttle_rules rules_of(const struct schedule *schedule, const struct job *job,
                                             uint16_t index)
 {
-    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct definition_trigger *trigger = &definition->triggers[index];
     struct event_throttle_rules rules = {
         .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
-    size_t max = event_throttle_per_hour(trigger->throttle_ms);
+    size_t max = definition_rate(definition, trigger);
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (!cause_is_of(job, due, index))
@@ -111,28 +110,6 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, uint16_t tri
     return open_hold_cause(schedule->jobs, job, &key, stamp_wall_ms(event->stamp), event->expires_ms);
 }
 
-static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
-{
-    struct trigger_state *state = &job->triggers[trigger];
-    uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t length_ms = state->drops.last_ms - state->drops.first_ms;
-    const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
-                                             : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
-    const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
-    // A skip record may not count more events than its time span has milliseconds, so cap the count.
-    const struct ledger_skip skip = {.count = MIN_OF(state->drops.count, (uint64_t)length_ms + 1),
-                                     .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
-                                     .reason = reason.packed};
-    schedule_write_skip(schedule, job, &key, state->drops.last_ms, &skip);
-    cursor_merge(&state->cursor, state->drops.last_ms);
-    state->drops.reported_ms = schedule->self->now_ms;
-}
-
-static bool is_unwritten(const struct trigger_state *state)
-{
-    return state->drops.last_ms > state->cursor.decided_ms;
-}
-
 static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
 {
     return event->expires_ms <= schedule->self->wall_ms + (int64_t)CUSTOM_EVENTS_LAST_MS;
@@ -147,67 +124,29 @@ static bool is_dropped(const struct schedule *schedule, const struct matches *fo
            (decision == EVENT_THROTTLE_CAPPED && is_expiring(schedule, found->events[index]));
 }
 
-static void begin_range(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
-{
-    struct trigger_state *state = &job->triggers[trigger];
-    if (is_unwritten(state))
-        write_range(schedule, job, trigger);
-    state->drops.first_ms = at_ms;
-    state->drops.count = 0;
-    state->drops.reported_ms = 0; // so that the skip record for the new range is written immediately
-}
-
-// Records the events that will not start a run. One skip record covers them all: it is written for the first
-// such event and rewritten as more follow. The trigger's cursor stores the time of the last recorded event,
-// so that a later owner of the job does not record it again.
 static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
                            const struct matches *found)
 {
-    struct trigger_state *state = &job->triggers[trigger];
-    uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)CUSTOM_EVENTS_REPORT_MS);
-    state->drops.last_ms = MAX_OF(state->drops.last_ms, state->cursor.decided_ms);
-    for (size_t i = 0; i < found->count; i++) {
-        int64_t at_ms = found->items[i].at_ms;
-        if (at_ms <= state->drops.last_ms || !is_dropped(schedule, found, i) ||
-            at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
-            continue;
-        if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
-            at_ms - state->drops.first_ms > (int64_t)CUSTOM_EVENTS_RANGE_MS)
-            begin_range(schedule, job, trigger, at_ms);
-        state->drops.count++;
-        state->drops.last_ms = at_ms;
-    }
-    if (is_unwritten(state) && (!state->drops.reported_ms ||
-                                schedule->self->now_ms - state->drops.reported_ms >= CUSTOM_EVENTS_REPORT_MS))
-        write_range(schedule, job, trigger);
+    const int64_t counted_ms = dropped_until_ms(&job->triggers[trigger]);
+    for (size_t i = 0; i < found->count; i++)
+        if (found->items[i].at_ms > counted_ms && is_dropped(schedule, found, i))
+            dropped_add(schedule, job, trigger, found->items[i].at_ms);
+    dropped_flush(schedule, job, trigger);
 }
 
-// Sets or clears the job's warning that events are waiting for the hourly limit, and logs each change once.
+// Sets or clears the job's warning that events are waiting for the hourly limit.
 static void report_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
                           const struct matches *found)
 {
-    const struct definition_trigger *settings = &jobs_definition(schedule->jobs, job)->triggers[trigger];
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct definition_trigger *settings = &definition->triggers[trigger];
     struct reason reason = {0};
     bool is_capped = false;
     for (size_t i = 0; i < found->count; i++)
         is_capped |= found->items[i].decision == EVENT_THROTTLE_CAPPED;
     if (is_capped)
-        reason =
-            reason_make(REASON_EVENTS_QUEUED, event_throttle_per_hour(settings->throttle_ms), settings->name);
-    if (!jobs_set_warning(&job->triggers[trigger], reason.packed))
-        return;
-    event_log_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
-    if (is_capped)
-        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
-                      reason_text(reason.packed).text);
-}
-
-static void clear_drops(struct trigger_state *state)
-{
-    state->drops.last_ms = 0;
-    state->drops.count = 0;
-    (void)jobs_set_warning(state, "");
+        reason = reason_make(REASON_EVENTS_QUEUED, definition_rate(definition, settings), settings->name);
+    dropped_report_waiting(schedule, job, trigger, reason.packed);
 }
 
 // While the job cannot run, records an outcome for each event that is about to expire without having started
@@ -234,12 +173,9 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     struct trigger_state *state = &job->triggers[trigger];
     schedule->sources->custom_events.checked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
-    if (job->ownership.role != OWNER_STATE_OWNER) {
-        if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id))
-            clear_drops(state); // the job's next owner will record the dropped events
+    if (dropped_leave_to_owner(schedule, job, trigger))
         return;
-    }
-    if (!schedule->self->events.count && !state->warning && !is_unwritten(state))
+    if (!schedule->self->events.count && !state->warning && !dropped_is_unwritten(state))
         return;
     collect_matches(schedule, job, trigger, &found);
     if (found.next_ms != INT64_MAX)

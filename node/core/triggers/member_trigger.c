@@ -4,13 +4,12 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
-#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -19,7 +18,7 @@
 
 #include <string.h>
 
-enum { CAP_LOG_INTERVAL_MS = 60000 };
+enum { LAST_MS = 5000 }; // a change that still waits for the rate limit this close to its expiry is given up
 
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,
                            const struct member_events_change *change)
@@ -33,23 +32,20 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
 }
 
-static void log_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
-{
-    struct trigger_state *state = &job->triggers[trigger];
-    if (state->drops.reported_ms && schedule->self->now_ms - state->drops.reported_ms < CAP_LOG_INTERVAL_MS)
-        return;
-    state->drops.reported_ms = schedule->self->now_ms;
-    event_log_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_THROTTLE_PER_HOUR);
-}
-
-// Starts one run for each recent member change (sources/member_events.h) that matches the trigger, up to
-// EVENT_THROTTLE_PER_HOUR per hour.
+// Starts one run for each recent member change (sources/member_events.h) that matches the trigger. Changes
+// beyond the job's rate wait, and are recorded as missed if they expire.
 void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct member_events *events = &schedule->sources->member_events;
-    if (!events->change_count || job->ownership.role != OWNER_STATE_OWNER)
+    struct trigger_state *state = &job->triggers[trigger];
+    if (dropped_leave_to_owner(schedule, job, trigger) ||
+        (!events->change_count && !state->warning && !dropped_is_unwritten(state)))
         return;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const uint32_t rate = definition_rate(definition, &definition->triggers[trigger]);
+    const int64_t counted_ms = dropped_until_ms(state);
     size_t recent_count = cause_count_recent(schedule->sources, job, trigger);
+    bool has_waiting = false;
     for (size_t i = 0; i < events->change_count; i++) {
         const struct member_events_change *change = &events->changes[i];
         if (!matches_change(schedule, job, trigger, change) ||
@@ -59,10 +55,14 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
         if (open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
             continue;
-        if (recent_count >= EVENT_THROTTLE_PER_HOUR) {
-            log_capped(schedule, job, trigger);
-            return;
-        }
-        recent_count += schedule_fire(schedule, job, trigger, &change->cause);
+        if (recent_count < rate)
+            recent_count += schedule_fire(schedule, job, trigger, &change->cause);
+        else if (schedule->self->now_ms - change->at_now_ms < MEMBER_EVENTS_NEW_MS - LAST_MS)
+            has_waiting = true;
+        else if (change->at_ms > counted_ms)
+            dropped_add(schedule, job, trigger, change->at_ms);
     }
+    dropped_flush(schedule, job, trigger);
+    dropped_report_waiting(schedule, job, trigger,
+                           has_waiting ? reason_make(REASON_RATE_WAITING, "", rate).packed : "");
 }

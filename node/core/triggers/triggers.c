@@ -7,6 +7,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/manual_runs.h"
@@ -33,7 +34,7 @@ static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t tr
         alert_trigger_scan(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
-        dependency_trigger_forget_drops(schedule, &job->triggers[trigger]);
+        rate_tick(schedule, job, trigger);
         return;
     default:
         return;
@@ -46,7 +47,8 @@ void triggers_scan(struct schedule *schedule, struct job *job)
         return;
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
-    dependency_trigger_scan(schedule, job);
+    if (schedule->self->now_ms >= job->events.rescan_ms)
+        dependency_trigger_scan(schedule, job);
     for (uint16_t i = 0; i < job->trigger_count; i++)
         scan_trigger(schedule, job, i);
 }

@@ -13,7 +13,6 @@
 #include "node/calendar/trigger_error.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/boot_cause.h"
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/watchers_supervisor.h"
@@ -127,11 +126,11 @@ static int verify_event_time(struct check *check)
     return 0;
 }
 
-// Returns the hourly start limit of a trigger. It is 1.5 times the network process's limit, because the two
-// processes count over different one-hour windows.
-static size_t starts_per_hour(const struct definition_trigger *trigger)
+// Returns the hourly start limit of a trigger. It is 1.5 times the job's rate, because the owner counts
+// claims and the runner counts starts, which a queue can bunch together.
+static size_t starts_per_hour(const struct check *check, const struct definition_trigger *trigger)
 {
-    return event_throttle_per_hour(trigger->throttle_ms) * 3 / 2 + 1;
+    return (size_t)definition_rate(&check->definition, trigger) * 3 / 2 + 1;
 }
 
 static int verify_event(struct check *check, const struct definition_trigger *trigger)
@@ -144,7 +143,7 @@ static int verify_event(struct check *check, const struct definition_trigger *tr
     if (!name_glob(trigger->name, name))
         return check_deny(check, REASON_EVENT_OTHER_NAME, name);
     int outcome = check->event->is_from_node ? verify_node(check, trigger) : verify_operator(check, trigger);
-    check->starts_per_hour = starts_per_hour(trigger);
+    check->starts_per_hour = starts_per_hour(check, trigger);
     return outcome ? outcome : verify_event_time(check);
 }
 
@@ -165,7 +164,7 @@ static int verify_member(struct check *check, const struct definition_trigger *t
     if (!matches_node(trigger, node))
         return check_deny(check, REASON_MEMBER_EVENT_OTHER_NODE, node->name);
     check->member = node;
-    check->starts_per_hour = starts_per_hour(trigger);
+    check->starts_per_hour = starts_per_hour(check, trigger);
     check->event_ms = check->context->wall_ms;
     check->key.due_ms = check->context->wall_ms;
     return 0;
@@ -231,7 +230,7 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
 // and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
 // excludes other wildcard-triggered jobs, because it lacks the upstream definitions. A compromised network
 // process holds this node's key and can forge a result, but that only lets it start an operator-signed
-// downstream job RATE_LIMIT_AFTER_PER_HOUR times an hour.
+// downstream job at its signed rate.
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
@@ -254,9 +253,9 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         (struct rate_limit_after){check->job_hash, {{0}}, check->start->cause_record, check->context->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(results[0].job, 0);
-    if (!rate_limit_allows_after(check->context->rate_limit, &check->after))
+    if (!rate_limit_allows_after(check->context->rate_limit, &check->after, starts_per_hour(check, trigger)))
         return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : results[0].job,
-                          RATE_LIMIT_AFTER_PER_HOUR);
+                          starts_per_hour(check, trigger));
     check->upstream = proof;
     check->upstream_count = count;
     check_use_own_series(check);

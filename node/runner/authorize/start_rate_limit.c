@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "proto/base/sorted_array.h"
+
 enum { HOUR_MS = 3600 * 1000 };
 
 void rate_limit_deinit(struct rate_limit *limit)
@@ -37,7 +39,7 @@ uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *j
     return item ? MAX_OF(item->paid_ns, from_ns) : from_ns;
 }
 
-bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start)
+bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start, size_t max)
 {
     size_t started = 0;
     for (size_t i = 0; i < limit->after_count; i++) {
@@ -49,18 +51,17 @@ bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_l
             return true;
         started++;
     }
-    return started < RATE_LIMIT_AFTER_PER_HOUR;
+    return started < max;
 }
 
 void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start)
 {
-    if (!limit->afters)
-        limit->afters = base_alloc(RATE_LIMIT_AFTER_COUNT_MAX, sizeof *limit->afters);
+    while (limit->after_count && (limit->after_count >= RATE_LIMIT_AFTER_COUNT_MAX ||
+                                  limit->afters[0].at_ms + HOUR_MS <= start->at_ms))
+        SORTED_REMOVE(limit->afters, limit->after_count, 0);
     for (size_t i = 0; i < limit->after_count; i++)
         if (hash_equal(&limit->afters[i].cause, &start->cause) &&
             hash_equal(&limit->afters[i].job, &start->job))
             return;
-    limit->afters[limit->next_after] = *start;
-    limit->next_after = (limit->next_after + 1) % RATE_LIMIT_AFTER_COUNT_MAX;
-    limit->after_count += limit->after_count < RATE_LIMIT_AFTER_COUNT_MAX;
+    *APPEND(limit->afters, limit->after_count, limit->after_capacity) = *start;
 }

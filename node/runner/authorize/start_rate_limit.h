@@ -10,18 +10,18 @@
 // boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
 // two. Fill-in runs (core/triggers/interval_fill_in.h) draw on the same bucket.
 //
-// Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
-// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in
+// Dependency-triggered starts of the last hour are counted in a list, once per occurrence regardless
+// of retries. When the list is full the oldest entry is dropped; the global start rate limit in
 // start_check.h still applies.
 #ifndef NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 #define NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 
 #include "node/runner/exec/replay_guard.h"
+#include "proto/base/limits.h"
 
 enum {
     RATE_LIMIT_SAVED_MAX = 256,
-    RATE_LIMIT_AFTER_PER_HOUR = 60,
-    RATE_LIMIT_AFTER_COUNT_MAX = 1024,
+    RATE_LIMIT_AFTER_COUNT_MAX = 4 * LIMIT_RATE_MAX,
 };
 
 struct rate_limit_interval { // the last start of an interval trigger
@@ -45,8 +45,8 @@ struct rate_limit {
     // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
     struct rate_limit_interval *intervals;
     size_t interval_count, interval_capacity;
-    struct rate_limit_after *afters; // owned ring buffer; NULL until first used
-    size_t after_count, next_after;
+    struct rate_limit_after *afters; // owned, oldest first
+    size_t after_count, after_capacity;
 };
 
 void rate_limit_deinit(struct rate_limit *limit); // safe on a zeroed struct
@@ -59,8 +59,9 @@ uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *j
                             uint64_t period_ns, uint64_t now_ns);
 void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started);
 
-// Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
-bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start);
+// Returns false if this upstream job has triggered the job `max` times in the hour before start->at_ms.
+bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start,
+                             size_t max);
 void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start);
 
 #endif

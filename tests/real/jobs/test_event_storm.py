@@ -12,7 +12,7 @@ import fleet_case
 STORM_COUNT = 10000
 CLIENT_COUNT = 16
 ACCEPTED_MAX = 2048  # limit on unexpired events per signer (crdt/event_set.h)
-PER_HOUR = 60     # node/core/triggers/sources/event_throttle.h
+PER_HOUR = 60     # DEFINITION_RATE_DEFAULT
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 

@@ -88,6 +88,19 @@ class StepValues(fleet_case.FleetCase):
         os.kill(network, signal.SIGKILL)
         self.assertEqual(fleet.wait_until(self.written, 60, "down has run"), ["before after"])
 
+    def test_default_rate_follows_the_upstream_schedule(self):
+        one = self.fleet.first_node()
+        one.add("fetch", "--every", "1h", "--catch-up", "all:7d", "--", "true")
+        one.add("load", "--after", "fetch", "--", "true")
+        self.assertIn("rate: 170\n", one.run("export").stdout)
+        jobs = ("katydid: 1\njobs:\n  a: {after: b, shell: x}\n  b: {after: c, shell: x}\n"
+                "  c: {every: 1m, shell: x}\n  d: {after: c, rate: 5, shell: x}\n")
+        self.assertIn("the rate of d is 5", one.run("apply", "-", *fleet.USER, stdin=jobs).stderr)
+        self.assertEqual(one.run("export").stdout.count("rate: 120\n"), 2)
+        self.assertEqual(one.run("apply", "-", *fleet.USER, stdin=jobs).stdout.count("unchanged "), 4)
+        self.assertIn("--rate: ", one.run("set", "load", "--rate", "0", status=fleet.USAGE).stderr)
+        self.assertIn("requires an event", one.run("set", "fetch", "--rate", "1", status=fleet.USAGE).stderr)
+
     def test_manual_run_passes_data_like_an_event(self):
         one = self.fleet.first_node()
         one.add("variable", "--event", "deploy", *self.note("$KATYDID_EVENT_DATA"))

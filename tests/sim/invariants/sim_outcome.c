@@ -213,7 +213,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
         return;
     }
     if (reason_code(row->reason) == REASON_EVENT_THROTTLED ||
-        reason_code(row->reason) == REASON_EVENT_RATE_LIMIT) {
+        reason_code(row->reason) == REASON_RATE_EXPIRED) {
         outcomes->throttled_rows++;
         outcomes->throttled += (size_t)row->count;
         return;

@@ -180,6 +180,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .not_after_ms = job->not_after_ms,
                                     .max_clock_error_ms = job->max_clock_error_ms,
                                     .busy = job->busy,
+                                    .rate = job->rate,
                                     .on_lost = job->on_lost,
                                     .when = job->when,
                                     .spread = job->spread,

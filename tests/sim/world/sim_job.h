@@ -59,7 +59,7 @@ struct sim_job {
     uint64_t length_ms, wait_limit_ms;
     enum definition_preemptible preemptible;
     struct resources demand;
-    uint32_t max_parallel;
+    uint32_t max_parallel, rate;
     struct definition_group group;
 };
 

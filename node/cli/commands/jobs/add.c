@@ -16,6 +16,7 @@
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
+#include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
@@ -139,6 +140,9 @@ static void print_added(const struct command_line *line, const struct job_schema
     if (fanout[0])
         print_line("runs  %s", fanout);
     print_joins(definition);
+    if (definition->rate && !command_line_has(line, "rate"))
+        print_line("rate  at most %u runs an hour, to keep up with its upstream jobs (--rate)",
+                   definition->rate);
     print_next(preview, is_once(definition) ? "once" : "next");
     trigger_view_catch_up(definition, preview_period_ms(preview, clock_wall_ms()), catch_up);
     if (catch_up[0])
@@ -191,6 +195,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
             "job %s already exists; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
             name_short_job(name), name_short_job(name));
     RETURN_IF_ERROR(join_key_choose(job, 1, &session, arena));
+    RETURN_IF_ERROR(default_rate_choose(job, 1, &session));
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
     RETURN_IF_ERROR(put_job(line, &session, job, preview));

@@ -19,6 +19,7 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
@@ -164,6 +165,8 @@ static int apply_edits(struct editing *editing)
     struct job_schema_job *job = &editing->set.jobs[0];
     job_change_keep_anchors(job, &editing->view->signed_.definition);
     status = join_key_choose(job, 1, editing->session, &editing->set.arena);
+    if (status == COMMAND_DONE)
+        status = default_rate_choose(job, 1, editing->session);
     if (status != COMMAND_DONE) {
         print_notice("your text is in %s", editing->path);
         return status;
@@ -213,6 +216,7 @@ static int set(const struct command_line *line, struct editing *editing)
     const struct hash wanted = definition_schedule(&job.definition), present = definition_schedule(before);
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
+    RETURN_IF_ERROR(default_rate_choose(&job, 1, editing->session));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_future(&job.definition, before));

@@ -23,11 +23,9 @@ struct trigger_sources;
 
 enum {
     CUSTOM_EVENTS_CHECK_MS = 50,
-    // How often the skip record for dropped events is rewritten while more are dropped
-    CUSTOM_EVENTS_REPORT_MS = 60000,
+    CUSTOM_EVENTS_REPORT_MS = 60000, // minimum interval between "too many events" warnings
     // An event that is still unable to start a run this close to its expiry is given up
     CUSTOM_EVENTS_LAST_MS = 2000,
-    CUSTOM_EVENTS_RANGE_MS = 3600 * 1000, // longest time span that one skip record for dropped events covers
 };
 
 struct custom_events {

@@ -1,14 +1,5 @@
 #include "node/core/triggers/sources/event_throttle.h"
 
-enum { HOUR_MS = 3600 * 1000, THROTTLE_MS_MIN = 1000 };
-
-size_t event_throttle_per_hour(uint64_t throttle_ms)
-{
-    if (!throttle_ms)
-        return EVENT_THROTTLE_PER_HOUR;
-    return (size_t)(HOUR_MS / MAX_OF(throttle_ms, (uint64_t)THROTTLE_MS_MIN)) + 1;
-}
-
 static int64_t add_clamped(int64_t at_ms, uint64_t span_ms)
 {
     return at_ms + (int64_t)MIN_OF(span_ms, (uint64_t)INT64_MAX / 4);

@@ -35,11 +35,6 @@ struct event_throttle_rules {
     size_t budget;
 };
 
-enum { EVENT_THROTTLE_PER_HOUR = 60 };
-
-// Returns the number of runs per hour that a throttle allows, or EVENT_THROTTLE_PER_HOUR if `throttle_ms` is
-// 0.
-size_t event_throttle_per_hour(uint64_t throttle_ms);
 // Sets the decision of each item; the items must be sorted by at_ms. Returns the wall time at which the first
 // waiting item may start, or INT64_MAX.
 int64_t event_throttle_decide(struct event_throttle_item *items, size_t count,

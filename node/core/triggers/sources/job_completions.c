@@ -39,6 +39,7 @@ static void clear_downstreams(struct completions *store)
     for (size_t i = 0; i < store->downstream_count; i++)
         buffer_deinit(&store->downstreams[i].patterns);
     store->downstream_count = 0;
+    store->rate_max = DEFINITION_RATE_DEFAULT;
 }
 
 void completions_deinit(struct completions *store)
@@ -75,6 +76,7 @@ void completions_refresh(struct trigger_sources *sources)
         struct job *job = sources->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
+        store->rate_max = MAX_OF(store->rate_max, definition ? definition->rate : 0);
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 add_downstream(store, job, &definition->triggers[k], k);
@@ -129,6 +131,16 @@ static void evict_old(struct trigger_sources *sources)
         item_free(item);
         SORTED_REMOVE(store->items, store->count, at);
     }
+}
+
+static_assert(COMPLETIONS_COUNT_MAX < ATTEMPTS_CAUSE_COUNT, "a run must stay in memory as long as its cause");
+
+int64_t completions_expiring_ms(const struct trigger_sources *sources)
+{
+    const struct completions *store = &sources->completions;
+    if (store->count < COMPLETIONS_COUNT_MAX / 8 * 7 && store->size < COMPLETIONS_SIZE_MAX / 8 * 7)
+        return 0;
+    return MIN_OF(store->items[store->count / 8]->result.ended_ms, sources->self->wall_ms);
 }
 
 static bool is_stored(const struct completions *store, const struct event_row *row)
@@ -322,10 +334,10 @@ void completions_offer_again(struct trigger_sources *sources, const struct job *
                 strcmp(item->occurrence.job, job->name) != 0)
                 continue;
             // The first pass counts. The second offers the newest results of each outcome: as many as may
-            // start a run in an hour, and one more, which is recorded as skipped.
+            // start a run in an hour, and one more, which shows that the rate is exceeded.
             if (pass == 0)
                 left[item->result.status]++;
-            else if (--left[item->result.status] <= COMPLETIONS_PER_HOUR)
+            else if (--left[item->result.status] <= store->rate_max)
                 completions_offer(sources, &item->record, buffer_view(&item->envelope));
         }
     }

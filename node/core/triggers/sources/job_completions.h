@@ -12,10 +12,7 @@
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
 //
-// Only the newest COMPLETIONS_COUNT_MAX completions are kept, and each upstream job starts a downstream job
-// at most COMPLETIONS_PER_HOUR times per hour. A constantly failing job thus cannot suppress alerts about
-// other jobs, and a dependency cycle created by concurrent edits is harmless. The first completion over the
-// limit is recorded as `skipped`; that record also covers the rest of the hour.
+// Only the newest COMPLETIONS_COUNT_MAX completions are kept.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 #define NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 
@@ -34,7 +31,6 @@ struct attempts_key;
 enum {
     COMPLETIONS_COUNT_MAX = 4096,
     COMPLETIONS_SIZE_MAX = 4 * 1024 * 1024, // limit on the total size of the kept records, in bytes
-    COMPLETIONS_PER_HOUR = 60,
     // Maximum age of a result that fires a trigger, unless catch_up_within is set
     COMPLETIONS_WINDOW_MS = 3600 * 1000,
 };
@@ -66,7 +62,8 @@ struct completions {
     size_t count, capacity, size;
     struct completions_downstream *downstreams; // owned
     size_t downstream_count, downstream_capacity;
-    bool is_stale; // the job table changed, so the downstream list must be rebuilt
+    uint32_t rate_max; // the highest rate of the downstream jobs
+    bool is_stale;     // the job table changed, so the downstream list must be rebuilt
     // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
     // `processed`.
     uint64_t serial, processed;
@@ -100,6 +97,8 @@ void completions_hand_over(struct trigger_sources *sources, const struct job *jo
                            const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
+// Returns the wall time up to which completions will soon be evicted for lack of space, or 0.
+int64_t completions_expiring_ms(const struct trigger_sources *sources);
 // Returns true if some upstream results have not been checked against the downstream jobs yet.
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale

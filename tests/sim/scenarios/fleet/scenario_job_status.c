@@ -213,11 +213,18 @@ static void every_node_finds_history_in_large_fleet(void **state)
     scenario_end(sim);
 }
 
-static void count_skipped(const struct control_reply *reply, void *context)
+struct expired {
+    size_t rows, count;
+};
+
+static void count_expired(const struct control_reply *reply, void *context)
 {
-    *(size_t *)context +=
-        reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_SKIPPED &&
-        strstr(reason_text(reply->is.run.reason).text, "poll triggered more than 60 runs in an hour");
+    struct expired *expired = context;
+    if (reply->kind != CONTROL_REPLY_RUN || reason_code(reply->is.run.reason) != REASON_RATE_EXPIRED)
+        return;
+    assert_int_equal(reply->is.run.status, LEDGER_MISSED);
+    expired->rows++;
+    expired->count += (size_t)reply->is.run.count;
 }
 
 static const char *const ALL_JOBS[] = {"*"};
@@ -243,20 +250,21 @@ static void one_failing_job_silences_no_other_alert(void **state)
     scenario_until(sim, "2026-09-22 11:00:10");
     assert_int_equal(scenario_starts(sim, "backup"), 1);
     assert_int_equal(scenario_starts(sim, "alert"), alerts + 1);
-    size_t skipped = 0;
-    scenario_request(
-        sim->nodes[1],
-        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/alert", .run = "", .limit = 100},
-        count_skipped, &skipped);
-    assert_int_equal(skipped, 1);
     scenario_delete(sim->nodes[0], "poll");
     scenario_delete(sim->nodes[0], "backup");
-    sim_run(sim, MINUTES(50));
+    sim_run(sim, MINUTES(70));
+    struct expired expired = {0};
+    scenario_request(
+        sim->nodes[1],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/alert", .run = "", .limit = 200},
+        count_expired, &expired);
+    assert_int_equal(expired.rows, 1);
+    assert_int_equal(scenario_starts(sim, "alert") + expired.count, scenario_starts(sim, "poll") + 1);
     for (size_t i = 0; i < sim->node_count; i++)
         assert_non_null(strstr(status(sim->nodes[i]).text,
-                               "poll triggered more than 60 runs in an hour, so dependent "
-                               "runs are skipped; `katydid runs alert`"));
-    sim_run(sim, MINUTES(11));
+                               "poll triggered more than 60 runs in an hour; further runs wait or expire"));
+    scenario_run_now(sim->nodes[0], "alert");
+    sim_run(sim, MINUTES(55));
     for (size_t i = 0; i < sim->node_count; i++)
         assert_int_equal(status(sim->nodes[i]).count, 0);
     scenario_end(sim);

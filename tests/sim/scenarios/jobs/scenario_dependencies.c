@@ -36,6 +36,46 @@ static void a_chain_runs_once_each_time_its_first_job_does(void **state)
     scenario_end(sim);
 }
 
+static void count_missed(const struct control_reply *reply, void *count)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_MISSED)
+        *(size_t *)count += (size_t)reply->is.run.count;
+}
+
+static void runs_that_wait_for_the_rate_survive_restarts(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(132, 3, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = HOURS(24), .work = {"for=100"}};
+    struct sim_job b = JOB_B;
+    b.rate = 2;
+    b.catch_up_within_ms = HOURS(6);
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &b);
+    for (int i = 0; i < 7; i++) {
+        scenario_run_now(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(5));
+    }
+    for (size_t hour = 0; hour < 3; hour++) {
+        assert_int_equal(scenario_starts(sim, "b"), hour ? 4 : 2);
+        sim_run(sim, MINUTES(30));
+        for (size_t i = 0; i < sim->node_count; i++) {
+            sim_node_kill(sim->nodes[i]);
+            sim_run(sim, MINUTES(1));
+            sim_node_start(sim->nodes[i]);
+            sim_run(sim, MINUTES(1));
+        }
+        sim_run(sim, MINUTES(26));
+    }
+    assert_int_equal(scenario_starts(sim, "b"), 4);
+    size_t missed = 0;
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/b", .run = ""},
+                     count_missed, &missed);
+    assert_int_equal(missed, 3);
+    scenario_end(sim);
+}
+
 static void downstream_job_is_not_repeated_after_restart(void **state)
 {
     (void)state;
@@ -215,6 +255,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
+        cmocka_unit_test(runs_that_wait_for_the_rate_survive_restarts),
         cmocka_unit_test(downstream_job_is_not_repeated_after_restart),
         cmocka_unit_test(chain_survives_death_of_any_owner),
         cmocka_unit_test(fan_in_runs_once_per_shared_due_time),

@@ -1,5 +1,6 @@
 // test_dependency_trigger.c - tests that a downstream job becomes due once for each upstream result, within
 // age and rate limits.
+#include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "tests/unit/support/support_core.h"
@@ -107,14 +108,60 @@ static void rate_limit_applies_per_upstream_job(void **state)
     static const char *const any[] = {"main/*"};
     const struct definition_trigger after_any = {.kind = DEFINITION_AFTER, .jobs = any, .job_count = 1};
     struct job *job = job_with(support_definition("report"), &after_any);
-    for (int64_t i = 1; i <= COMPLETIONS_PER_HOUR + 5; i++)
+    for (int64_t i = 1; i <= DEFINITION_RATE_DEFAULT + 5; i++)
         add_result("main/poll", i, 0);
-    assert_int_equal(count_due(job), COMPLETIONS_PER_HOUR);
-    // One skip record covers all results over the limit
-    assert_int_equal(core->ledger.writer.skip_count, 1);
-    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);
+    assert_int_equal(count_due(job), DEFINITION_RATE_DEFAULT);
+    assert_int_equal(core->ledger.writer.skip_count, 0); // the others wait
+    assert_int_equal(reason_code(jobs_warning(job)), REASON_RATE_WAITING);
     add_result("main/backup", 1, 0);
-    assert_int_equal(count_due(job), COMPLETIONS_PER_HOUR + 1);
+    assert_int_equal(count_due(job), DEFINITION_RATE_DEFAULT + 1);
+}
+
+static void results_beyond_the_rate_wait_and_expire_in_one_record(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("report");
+    definition.rate = 2;
+    definition.catch_up_within_ms = 90 * MINUTE_MS;
+    struct job *job = job_with(definition, &after_backup);
+    for (int64_t i = 1; i <= 7; i++)
+        add_result("main/backup", i, 0);
+    assert_int_equal(count_due(job), 2);
+    support_core_advance(core, HOUR_MS + 1000);
+    dependency_trigger_scan(&core->schedule, job);
+    assert_int_equal(job->pending.count, 4);
+    for (int i = 0; i < 120; i++) {
+        support_core_advance(core, MINUTE_MS / 2);
+        job->events.upstream_serial = 0;
+        dependency_trigger_scan(&core->schedule, job);
+        rate_tick(&core->schedule, job, 0);
+    }
+    assert_int_equal(job->pending.count, 4);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
+    assert_int_equal(core->ledger.writer.skips[0].count, 3);
+}
+
+static void result_that_expires_without_an_owner_is_missed(void **state)
+{
+    (void)state;
+    struct job *job = job_with(support_definition("report"), &after_backup);
+    job->ownership.role = OWNER_STATE_NONE;
+    add_result("main/backup", 1, 0);
+    support_core_advance(core, 2 * HOUR_MS);
+    job->ownership.role = OWNER_STATE_OWNER;
+    assert_int_equal(count_due(job), 0);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(reason_code(core->ledger.writer.skips[0].reason), REASON_UPSTREAM_EXPIRED);
+}
+
+static void result_whose_run_was_evicted_is_not_repeated(void **state)
+{
+    (void)state;
+    struct job *job = job_with(support_definition("report"), &after_backup);
+    add_result("main/backup", 1, 0);
+    job->attempts.forgotten_ms = core->self.wall_ms;
+    assert_int_equal(count_due(job), 0);
 }
 
 static void only_owner_triggers_and_new_owner_catches_up(void **state)
@@ -136,6 +183,9 @@ int main(void)
         SUPPORT_CORE_TEST(fan_in_needs_results_of_the_same_due_time),
         SUPPORT_CORE_TEST(old_result_makes_nothing_due),
         SUPPORT_CORE_TEST(rate_limit_applies_per_upstream_job),
+        SUPPORT_CORE_TEST(results_beyond_the_rate_wait_and_expire_in_one_record),
+        SUPPORT_CORE_TEST(result_that_expires_without_an_owner_is_missed),
+        SUPPORT_CORE_TEST(result_whose_run_was_evicted_is_not_repeated),
         SUPPORT_CORE_TEST(only_owner_triggers_and_new_owner_catches_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,16 +151,16 @@ static void events_over_the_hourly_cap_wait_or_expire(void **state)
     (void)state;
     const struct definition_trigger trigger = on("main/*");
     struct job *job = job_with(&trigger);
-    for (int i = 0; i < EVENT_THROTTLE_PER_HOUR + 3; i++)
+    for (int i = 0; i < DEFINITION_RATE_DEFAULT + 3; i++)
         (void)emit(&core->keys.alice, "usb", 10 * MINUTE_MS);
-    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
+    assert_int_equal(evaluate(job), DEFINITION_RATE_DEFAULT);
     assert_non_null(jobs_warning(job));
     assert_int_equal(core->ledger.writer.skip_count, 0);
     support_core_advance(core, 10 * MINUTE_MS - SECOND_MS);
-    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
+    assert_int_equal(evaluate(job), DEFINITION_RATE_DEFAULT);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
     support_core_advance(core, SECOND_MS);
-    assert_int_equal(evaluate(job), EVENT_THROTTLE_PER_HOUR);
+    assert_int_equal(evaluate(job), DEFINITION_RATE_DEFAULT);
     assert_null(jobs_warning(job));
 }
 

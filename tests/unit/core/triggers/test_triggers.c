@@ -225,7 +225,7 @@ static void old_membership_event_does_not_trigger(void **state)
 static void membership_starts_are_rate_limited_per_hour(void **state)
 {
     (void)state;
-    struct node_id ids[EVENT_THROTTLE_PER_HOUR + 2];
+    struct node_id ids[DEFINITION_RATE_DEFAULT + 2];
     for (uint8_t i = 0; i < COUNT_OF(ids); i++)
         ids[i] = support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     struct job *job = job_with(&on_leave, DEFINITION_SPREAD_ONE);
@@ -233,7 +233,13 @@ static void membership_starts_are_rate_limited_per_hour(void **state)
     for (size_t i = 0; i < COUNT_OF(ids); i++)
         leave(&ids[i]);
     triggers_tick(&core->schedule);
-    assert_int_equal(job->pending.count, EVENT_THROTTLE_PER_HOUR);
+    assert_int_equal(job->pending.count, DEFINITION_RATE_DEFAULT);
+    assert_int_equal(reason_code(jobs_warning(job)), REASON_RATE_WAITING);
+    support_core_advance(core, MEMBER_EVENTS_NEW_MS - 1000);
+    triggers_scan(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
+    assert_int_equal(core->ledger.writer.skips[0].count, 2);
 }
 
 int main(void)

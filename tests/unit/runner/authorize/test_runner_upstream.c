@@ -13,10 +13,11 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
-#include "node/runner/authorize/start_rate_limit.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
+
+enum { RATE = 10 };
 
 static const char *const UP[] = {"main/up"}, *const BOTH[] = {"main/up", "main/other"};
 
@@ -27,6 +28,7 @@ static struct frame_start define(struct support_runner *runner, const char *cons
     struct definition definition =
         support_runner_definition(runner, "down", "echo $KATYDID_CAUSE $KATYDID_UPSTREAM_JOB");
     definition.triggers = &trigger;
+    definition.rate = RATE;
     struct frame_start start = support_attack_define(runner, &definition);
     start.due_ms = 0;
     start.cause = FRAME_UPSTREAM;
@@ -195,11 +197,11 @@ static void dependent_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define(runner, UP, 1);
-    for (int i = 0; i <= RATE_LIMIT_AFTER_PER_HOUR; i++) {
+    for (int i = 0; i <= RATE * 3 / 2 + 1; i++) {
         const struct ledger_result result = result_of("main/up", support_runner_due() - i, LEDGER_OK);
         start.cause_record = occurrence_of(&result);
         assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
-        if (i == RATE_LIMIT_AFTER_PER_HOUR) {
+        if (i == RATE * 3 / 2 + 1) {
             support_attack_denied(runner, &start, 4, "within an hour");
             break;
         }

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "node/core/triggers/sources/event_throttle.h"
+#include "proto/record/definition.h"
 
 static void debounce_starts_only_the_last_of_a_burst(void **state)
 {
@@ -60,9 +61,11 @@ static void cap_starts_the_oldest_events_first(void **state)
 static void throttle_determines_the_hourly_cap(void **state)
 {
     (void)state;
-    assert_int_equal(event_throttle_per_hour(0), 60);
-    assert_int_equal(event_throttle_per_hour(10000), 361);
-    assert_int_equal(event_throttle_per_hour(1), 3601);
+    const struct definition usual = {0}, limited = {.rate = 7};
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){0}), 60);
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 10000}), 361);
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 1}), 3601);
+    assert_int_equal(definition_rate(&limited, &(struct definition_trigger){.throttle_ms = 1}), 7);
 }
 
 int main(void)

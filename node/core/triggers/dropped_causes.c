@@ -1,0 +1,89 @@
+#include "node/core/triggers/dropped_causes.h"
+
+#include "node/core/effect.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+
+int64_t dropped_until_ms(const struct trigger_state *state)
+{
+    return MAX_OF(state->drops.last_ms, state->cursor.decided_ms);
+}
+
+bool dropped_is_unwritten(const struct trigger_state *state)
+{
+    return state->drops.count && state->drops.last_ms > state->cursor.decided_ms;
+}
+
+static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct trigger_state *state = &job->triggers[trigger];
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct definition_trigger *settings = &definition->triggers[trigger];
+    // While events also wait for the rate limit, either can be the cause, and `missed` is the safer outcome
+    const bool is_throttled = settings->throttle_ms && !state->warning;
+    const struct reason reason =
+        is_throttled ? reason_make(REASON_EVENT_THROTTLED, settings->throttle_ms)
+                     : reason_make(REASON_RATE_EXPIRED, definition_rate(definition, settings));
+    const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
+    const struct ledger_skip skip = {.count = state->drops.count,
+                                     .status = is_throttled ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                     .reason = reason.packed};
+    // A skip record needs a millisecond for each item that it counts
+    const int64_t last_ms = MAX_OF(state->drops.last_ms, state->drops.first_ms + (int64_t)skip.count - 1);
+    schedule_write_skip(schedule, job, &key, last_ms, &skip);
+    cursor_merge(&state->cursor, state->drops.last_ms);
+    state->drops.reported_ms = schedule->self->now_ms;
+}
+
+void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
+{
+    struct trigger_state *state = &job->triggers[trigger];
+    const uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
+    const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
+    if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
+        return;
+    if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
+        at_ms - state->drops.first_ms > DROPPED_RANGE_MS) {
+        if (dropped_is_unwritten(state))
+            write_range(schedule, job, trigger);
+        // `reported_ms` becomes 0, so that the record of the new range is written immediately
+        state->drops = (struct trigger_drops){.first_ms = at_ms};
+    }
+    state->drops.count++;
+    state->drops.last_ms = at_ms;
+}
+
+void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    const struct trigger_state *state = &job->triggers[trigger];
+    if (dropped_is_unwritten(state) &&
+        (!state->drops.reported_ms ||
+         schedule->self->now_ms - state->drops.reported_ms >= DROPPED_REWRITE_MS))
+        write_range(schedule, job, trigger);
+}
+
+void dropped_report_waiting(struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
+{
+    if (!jobs_set_warning(&job->triggers[trigger], reason))
+        return;
+    event_log_write(schedule->self, job, NULL, reason[0] ? reason : REASON_CONST(LOG_EVENTS_RESUMED));
+    if (reason[0])
+        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
+                      reason_text(reason).text);
+}
+
+bool dropped_leave_to_owner(const struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    if (job->ownership.role == OWNER_STATE_OWNER)
+        return false;
+    if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
+        job->triggers[trigger].drops = (struct trigger_drops){0};
+        (void)jobs_set_warning(&job->triggers[trigger], "");
+    }
+    return true;
+}
