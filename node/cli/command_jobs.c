@@ -81,6 +81,9 @@ static const struct command_option EMIT[] = {
     {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
     {"data-file", "FILE",
      .help = "read the data from this file; to read standard input, put - after the event name"},
+    {"wait", NULL,
+     .help =
+         "wait for the jobs that listen for the event; exit with 0 only if there is one and all succeeded"},
     {"namespace", "NAME", .help = "the namespace of the event", .default_text = "main"},
     {"expires", "DUR", .help = "how long the event can still start a job; at most 24h", .default_text = "1h"},
     {"as-node", NULL,

@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HOUR_MS (3600 * 1000LL)
+#define HOUR_MS     (3600 * 1000LL)
 #define WAIT_MS_MAX (2 * HOUR_MS) // a restarted agent loads no older results from disk
-#define LAST_MS (60 * 1000LL) // results are given up this early, so that a failover in between loses no count
+#define LAST_MS     (60 * 1000LL) // results are given up this early, so that a failover in between loses no count
 
 struct rate_budget {
     uint16_t trigger;
@@ -98,7 +98,8 @@ bool rate_scan_admit(struct rate_scan *scan, const struct attempts_key *key,
         return true;
     budget->is_exceeded = true;
     if (!may_wait && !has_waited)
-        schedule_close(scan->schedule, scan->job, key, LEDGER_MISSED, reason_make(REASON_RATE_EXPIRED, budget->rate).packed);
+        schedule_close(scan->schedule, scan->job, key, LEDGER_MISSED,
+                       reason_make(REASON_RATE_EXPIRED, budget->rate).packed);
     else if (!may_wait)
         *APPEND(scan->drops, scan->drop_count, scan->drop_capacity) = (struct rate_drop){ended_ms, *key};
     else if (!scan->waiting_serial)

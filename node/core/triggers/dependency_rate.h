@@ -5,7 +5,8 @@
 //
 // A result beyond the rate waits, oldest first. It has no record meanwhile: it stays among the completions,
 // where each scan and each later owner finds it again. Shortly before it would leave the catch-up window or
-// the completions, and after two hours at most, it is given up and counted in a `missed` record (dropped_causes.h).
+// the completions, and after two hours at most, it is given up and counted in a `missed` record
+// (dropped_causes.h).
 #ifndef NODE_CORE_TRIGGERS_DEPENDENCY_RATE_H
 #define NODE_CORE_TRIGGERS_DEPENDENCY_RATE_H
 

@@ -1,4 +1,5 @@
-# test_step_values.py - values pass from $KATYDID_OUTPUT to the inputs of downstream jobs.
+# test_step_values.py - values pass from $KATYDID_OUTPUT to the inputs of downstream jobs; the default rate;
+# `emit --wait` and `run --data`.
 import os
 import signal
 
@@ -97,9 +98,22 @@ class StepValues(fleet_case.FleetCase):
                 "  c: {every: 1m, shell: x}\n  d: {after: c, rate: 5, shell: x}\n")
         self.assertIn("the rate of d is 5", one.run("apply", "-", *fleet.USER, stdin=jobs).stderr)
         self.assertEqual(one.run("export").stdout.count("rate: 120\n"), 2)
-        self.assertEqual(one.run("apply", "-", *fleet.USER, stdin=jobs).stdout.count("unchanged "), 4)
+        self.assertIn("4 unchanged", one.run("apply", "-", *fleet.USER, stdin=jobs).stdout)
         self.assertIn("--rate: ", one.run("set", "load", "--rate", "0", status=fleet.USAGE).stderr)
         self.assertIn("requires an event", one.run("set", "fetch", "--rate", "1", status=fleet.USAGE).stderr)
+
+    def test_emit_waits_for_every_job_that_listens(self):
+        one = self.fleet.first_node()
+        self.assertIn("no job listens", one.run("emit", "deploy", "--wait", status=fleet.FAILED).stderr)
+        one.add("slow", "--event", "deploy", "--retry", "1", "--shell", "sleep 0.3; [ $KATYDID_ATTEMPT = 2 ]")
+        one.add("each", "--event", "dep*", "--spread", "all", "--quiet-for", "1s", "--", "true")
+        one.add("nodes-only", "--event", "deploy", "--event-from", "nodes", "--", "false")
+        one.add("rare", "--event", "deploy", "--throttle", "1h", "--", "true")
+        self.assertIn("slow: ok", one.run("emit", "deploy", "--wait").stdout)
+        one.add("bad", "--event", "deploy", "--", "false")
+        runs = one.ask("emit", "deploy", "--wait", status=fleet.FAILED)["runs"]
+        self.assertEqual({run["name"]: run["outcome"] for run in runs},
+                         {"slow": "ok", "each": "ok", "rare": "skipped", "bad": "failed"})
 
     def test_manual_run_passes_data_like_an_event(self):
         one = self.fleet.first_node()

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/event_runs.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_set_loader.h"
@@ -49,12 +50,13 @@ static int read_data(const struct command_line *line, struct buffer *data)
 }
 
 static void print_done(const struct command_line *line, const struct event_record *event,
-                       const struct record_id *id)
+                       const struct record_id *id, json_t *runs)
 {
     char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
     if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o}", "event", name, "record", document_hex(id, sizeof *id)));
+        document_print(json_pack("{s:s, s:o, s:O*}", "event", name, "record", document_hex(id, sizeof *id),
+                                 "runs", runs));
     else
         print_line("emitted %s", name);
 }
@@ -71,8 +73,14 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
     event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
     struct record_id id = sign_event(&session.signer, event, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
-    print_done(line, event, &id);
-    return COMMAND_DONE;
+    const bool waits = command_line_has(line, "wait");
+    json_auto_t *runs = waits && command_line_has(line, "json") ? json_array() : NULL;
+    if (!runs)
+        print_done(line, event, &id, NULL);
+    const int status = waits ? event_runs_wait(&session, event, &id, runs) : COMMAND_DONE;
+    if (runs)
+        print_done(line, event, &id, runs);
+    return status;
 }
 
 // ---- signed by this node ----
@@ -93,7 +101,7 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_PUT, &reply));
     if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
         return print_failure("refused: %s", reply.is.put.text);
-    print_done(line, event, &(struct record_id){reply.is.put.record});
+    print_done(line, event, &(struct record_id){reply.is.put.record}, NULL);
     return COMMAND_DONE;
 }
 
@@ -102,6 +110,9 @@ int commands_emit(const struct command_line *line)
     struct event_record event = {0};
     CLEANUP(buffer_deinit) struct buffer data = {0};
     uint64_t expires_ms = EXPIRES_MS_DEFAULT;
+    if (command_line_has(line, "wait") && command_line_has(line, "as-node"))
+        return print_usage(
+            "--wait cannot be combined with --as-node; `katydid runs` shows what the event starts");
     RETURN_IF_ERROR(read_name(line, &event));
     RETURN_IF_ERROR(option_duration(line, "expires", &expires_ms));
     if (expires_ms == 0 || expires_ms > LIMIT_EVENT_MS_MAX)

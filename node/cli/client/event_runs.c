@@ -1,0 +1,153 @@
+#include "node/cli/client/event_runs.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/task_rows.h"
+#include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
+
+enum {
+    POLL_MS = 250,
+    ROW_COUNT_MAX = 1000,
+    RANGE_MS = 3600 * 1000,  // how long before the event the row that counts it as dropped can begin
+    LAST_ROW_MS = 65 * 1000, // how long after the event's expiry that row can still be rewritten
+};
+
+struct listener {
+    char job[NAME_JOB_SIZE];
+    uint16_t trigger;
+    uint64_t quiet_ms;
+};
+
+struct waiting {
+    struct client *client;
+    const struct event_record *event;
+    struct hash id;
+    json_t *items;
+    struct listener *listeners; // owned
+    size_t count, capacity;
+};
+
+static void waiting_deinit(struct waiting *waiting)
+{
+    free(waiting->listeners);
+}
+
+static int add_listener(void *context, const struct job_view *view)
+{
+    struct waiting *waiting = context;
+    const struct definition *definition = &view->signed_.definition;
+    char name[NAME_JOB_SIZE];
+    name_join_job(waiting->event->namespace_name, waiting->event->name, name);
+    for (size_t i = 0; i < definition->trigger_count && definition->since < waiting->event->stamp; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        if (trigger->kind != DEFINITION_EVENT || trigger->from == DEFINITION_FROM_NODES ||
+            !name_glob(trigger->name, name))
+            continue;
+        struct listener *listener = APPEND(waiting->listeners, waiting->count, waiting->capacity);
+        *listener = (struct listener){.trigger = (uint16_t)i, .quiet_ms = trigger->quiet_ms};
+        memcpy(listener->job, view->job, sizeof listener->job);
+        break;
+    }
+    return COMMAND_DONE;
+}
+
+static int report(const struct waiting *waiting, const struct control_run *row, const struct task_rows *tasks,
+                  const char *job)
+{
+    const char *name = name_short_job(job);
+    if (waiting->items) {
+        json_t *item = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
+                                  "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
+        json_object_set_new(item, "name", json_string(name));
+        if (tasks->count)
+            json_object_set_new(item, "parts", task_rows_document(tasks));
+        json_array_append_new(waiting->items, item);
+    } else {
+        print_line("%s: %s%s%s%s%s", name, ledger_status_text(row->status), row->reason[0] ? ": " : "",
+                   reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node);
+        task_rows_print(tasks);
+    }
+    return row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+static int wait_for_run(const struct waiting *waiting, const char *job, const struct hash *cause)
+{
+    const struct print_text id = print_hex(cause, HASH_SIZE);
+    CLEANUP(task_rows_deinit) struct task_rows results = {0}, tasks = {0};
+    struct control_reply reply;
+    waiting->client->no_timeout = true;
+    client_send(waiting->client, &(struct control_request){.kind = CONTROL_WAIT, .job = job, .run = id.text});
+    while (client_next(waiting->client, CONTROL_REPLY_RUN, &reply))
+        task_rows_add(reply.is.run.is_task ? &tasks : &results, &reply.is.run);
+    return results.count ? report(waiting, results.rows, &tasks, job) : client_end(waiting->client);
+}
+
+// Returns how well the row stands for the event, or 0 if it does not. Best is the event's own run, then a row
+// that counts it as dropped, then the run of a later event that has absorbed it (--quiet-for).
+static int rank_of(const struct waiting *waiting, const struct listener *listener,
+                   const struct control_run *row)
+{
+    const int64_t at_ms = stamp_wall_ms(waiting->event->stamp);
+    if (row->is_task || row->trigger != listener->trigger)
+        return 0;
+    if (hash_equal(&row->cause, &waiting->id))
+        return 3;
+    if (hash_is_zero(&row->cause))
+        return row->due_ms <= at_ms && at_ms <= row->last_due_ms ? 2 : 0;
+    return listener->quiet_ms && row->due_ms >= at_ms + (int64_t)listener->quiet_ms;
+}
+
+static int wait_for_job(const struct waiting *waiting, const struct listener *listener)
+{
+    const struct control_request request = {.kind = CONTROL_RUNS,
+                                            .job = listener->job,
+                                            .since_ms = stamp_wall_ms(waiting->event->stamp) - RANGE_MS,
+                                            .limit = ROW_COUNT_MAX};
+    for (int round = 0; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS; round++) {
+        CLEANUP(task_rows_deinit) struct task_rows found = {0};
+        struct control_reply reply;
+        int best = 1;
+        client_send(waiting->client, &request);
+        while (client_next(waiting->client, CONTROL_REPLY_RUN, &reply))
+            if (rank_of(waiting, listener, &reply.is.run) >= best) { // newest first, so the oldest wins a tie
+                best = rank_of(waiting, listener, &reply.is.run);
+                task_rows_add(&found, &reply.is.run);
+            }
+        if (waiting->client->end.exit_status != COMMAND_DONE &&
+            waiting->client->end.exit_status != COMMAND_PARTIAL)
+            return client_end(waiting->client);
+        if (found.count) {
+            const struct control_run *row = &found.rows[found.count - 1];
+            return hash_is_zero(&row->cause) ? report(waiting, row, &(struct task_rows){0}, listener->job)
+                                             : wait_for_run(waiting, listener->job, &row->cause);
+        }
+        if (round == 20)
+            print_notice("%s has not started yet; `katydid why %s` says why", name_short_job(listener->job),
+                         name_short_job(listener->job));
+        nanosleep(&(struct timespec){.tv_sec = round > 20, .tv_nsec = POLL_MS * 1000000L}, NULL);
+    }
+    return print_failure("the event expired before it started %s; see `katydid why %s`",
+                         name_short_job(listener->job), name_short_job(listener->job));
+}
+
+int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
+                    json_t *items)
+{
+    CLEANUP(waiting_deinit)
+    struct waiting waiting = {.client = &session->client, .event = event, .id = id->hash, .items = items};
+    int status = COMMAND_DONE;
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, add_listener, &waiting));
+    if (!waiting.count)
+        return print_failure("no job listens for the event %s; add one with --event", event->name);
+    for (size_t i = 0; i < waiting.count; i++) {
+        const int own = wait_for_job(&waiting, &waiting.listeners[i]);
+        status = status == COMMAND_DONE ? own : status;
+    }
+    return status;
+}

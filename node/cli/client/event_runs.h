@@ -1,0 +1,14 @@
+// event_runs.h - waits for the runs that an operator's event starts (`emit --wait`).
+#ifndef NODE_CLI_CLIENT_EVENT_RUNS_H
+#define NODE_CLI_CLIENT_EVENT_RUNS_H
+
+#include "node/cli/client/session.h"
+#include "proto/record/change_records.h"
+
+// Waits until the event has an outcome in each job that listens for it. Appends the outcomes to the array
+// `items`, or prints them if that is NULL. Returns COMMAND_DONE only if there is such a job and all
+// succeeded.
+int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
+                    json_t *items) WARN_UNUSED;
+
+#endif
