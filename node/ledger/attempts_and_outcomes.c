@@ -143,9 +143,14 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
         if (ledger_root_is_zero(&due->root))
             due->root = claim->root;
         struct attempt *attempt = attempts_find_attempt(due, &run.id);
+        int order = attempt ? ledger_epoch_compare(&claim->epoch, &attempt->epoch) : 1;
         if (!attempt)
             attempt = attempt_add(table, due, &run);
-        else if (ledger_epoch_compare(&claim->epoch, &attempt->epoch) <= 0)
+        if (attempt->status == LEDGER_OPEN && (order ? order > 0 : claim->at_ms >= attempt->definition_ms)) {
+            attempt->definition = claim->definition;
+            attempt->definition_ms = claim->at_ms;
+        }
+        if (order <= 0)
             continue; // the attempt already has a claim of this epoch or a newer one
         attempt->epoch = claim->epoch;
         attempt->claimed_ms = claim->at_ms;
@@ -176,6 +181,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
             attempt = attempt_add(table, due, &run);
         attempt->status = MAX_OF(attempt->status, result->status);
         attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
+        attempt->definition = result->definition;
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));

@@ -34,6 +34,8 @@ struct attempt {
     struct node_id executor;
     uint64_t generation; // the executor's generation
     struct ledger_epoch epoch;
+    struct hash definition; // the version named by the result or else the latest claim (core/job/run_version.h)
+    int64_t definition_ms;  // wall time of that claim
     int64_t claimed_ms;
     int64_t ended_ms; // wall time of the result, or 0 if there is none
     // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.

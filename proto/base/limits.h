@@ -41,6 +41,7 @@ enum {
     LIMIT_ENVIRONMENT_COUNT_MAX = 128,
     LIMIT_NEED_COUNT_MAX = 16,
     LIMIT_SETTLED_COUNT_MAX = 16,
+    LIMIT_REPLACED_COUNT_MAX = 8, // earlier versions of a job whose runs may still finish
     LIMIT_LIFTED_PAUSE_COUNT_MAX = 64,
     LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
     LIMIT_TARGET_COUNT_MAX = 256,
@@ -107,6 +108,7 @@ enum {
 #define LIMIT_PROBE_INTERVAL_MS_MIN 10
 #define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
 #define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000) // longest validity of a run request
+#define LIMIT_ROLLOUT_MS_MAX (30LL * 24 * 3600 * 1000) // longest wait of a rollout for an offline node
 #define LIMIT_EVENT_MS_MAX          (24LL * 3600 * 1000)     // longest lifetime of an event
 #define LIMIT_STAMP_AHEAD_MS        60000LL // how far the timestamp of a new record may be ahead of our clock
 

@@ -108,6 +108,8 @@
     ROW(DEADLINE_PASSED, OTHER, "its deadline passed before it could start") \
     ROW(CAUSE_EXPIRED, OTHER, "the event that triggered it has expired") \
     ROW(SCHEDULE_CHANGED_AFTER_CLAIM, OTHER, "the schedule was changed after the run was claimed") \
+    ROW(VERSION_UNUSABLE, OTHER, \
+        "the job was edited, and the run cannot continue under its old version; start it again with `katydid run`") \
     ROW(SCHEDULE_CHANGED_BEFORE_START, OTHER, "the schedule was changed before the run started") \
     ROW(DELETED_BEFORE_START, OTHER, "the job was deleted before the run started") \
     ROW(JOB_DELETED, OTHER, "the job was deleted") \
@@ -128,6 +130,7 @@
         "{node} went down {count:number} times while running the job, so it is not retried") \
     ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, \
         "attempt {attempt:number} would begin after the total time limit") \
+    ROW(RETRY_REMOVED, OTHER, "the job was edited to allow no attempt {attempt:number}") \
     ROW(RETRY_SCHEDULE_CHANGED, OTHER, "the schedule was changed before attempt {attempt:number}") \
     ROW(RETRY_NO_NODE, NO_NODE, "no node was available to start attempt {attempt:number} in time") \
     /* Waiting */ \
@@ -167,12 +170,13 @@
         "[, {open:number} in progress][, {offline:number} offline]") \
     ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
     ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "the rollout was stopped too many times") \
-    ROW(ROLLOUT_REMOVED, OTHER, "the job is no longer a rolling job") \
-    ROW(FANOUT_SCHEDULE_CHANGED, OTHER, "the schedule was changed") \
+    ROW(ROLLOUT_NODE_DIED, OTHER, "{node} went offline after its task") \
+    ROW(ROLLOUT_AWAITS_NODES, OTHER, \
+        "{count:number} of {total:number} nodes ok; waiting for {node}[ and {more:number} more] to come online until {until:time}") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "too many nodes match") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \
-    ROW(FANOUT_TOO_LONG, OTHER, "not finished within 23h") \
+    ROW(FANOUT_TOO_LONG, OTHER, "not finished by {until:time}") \
     ROW(FANOUT_CANCELLED, OTHER, "cancelled") \
     /* What triggered a run */ \
     ROW(BACKFILL, OTHER, "backfill") \

@@ -142,6 +142,12 @@ static const struct codec_field BLACKOUT_FIELDS[] = {
 static const struct codec_record BLACKOUT = {CODEC_ROWS(BLACKOUT_FIELDS, struct definition_blackout),
                                              .read = definition_check_blackout};
 
+static const struct codec_field REPLACED_FIELDS[] = {
+    CODEC_ID(1, struct definition_replaced, id),
+    CODEC_INSTANT(2, struct definition_replaced, until_ms),
+};
+static const struct codec_record REPLACED = {CODEC_ROWS(REPLACED_FIELDS, struct definition_replaced)};
+
 static const struct codec_field VARIABLE_FIELDS[] = {
     CODEC_TEXT(1, struct definition_pair, key, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXT(2, struct definition_pair, value, LIMIT_DEFINITION_SIZE_MAX),
@@ -242,6 +248,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_COUNTER(9, struct definition, authority_number),
     CODEC_TEXTS(10, struct definition, needs, need_count, LIMIT_NEED_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
     CODEC_IDS(11, struct definition, settles, settle_count, LIMIT_SETTLED_COUNT_MAX),
+    CODEC_PARTS(250, struct definition, replaced, replaced_count, LIMIT_REPLACED_COUNT_MAX, struct definition_replaced, &REPLACED),
 
     CODEC_PARTS(20, struct definition, triggers, trigger_count, LIMIT_TRIGGER_COUNT_MAX,
                 struct definition_trigger, &TRIGGER),
@@ -357,6 +364,26 @@ const char *definition_channel_name(const char *job)
     return text_after(job, DEFINITION_CHANNELS "/");
 }
 
+bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms, int64_t wall_ms)
+{
+    for (size_t i = 0; i < current->replaced_count; i++)
+        if (hash_equal(&current->replaced[i].id, id))
+            return due_ms <= current->replaced[i].until_ms &&
+                   current->replaced[i].until_ms <= wall_ms + LIMIT_STAMP_AHEAD_MS;
+    return false;
+}
+
+size_t definition_list_replaced(const struct definition *before, const struct hash *id, int64_t until_ms,
+                                struct definition_replaced out[LIMIT_REPLACED_COUNT_MAX])
+{
+    size_t count = 0;
+    out[count++] = (struct definition_replaced){*id, until_ms};
+    for (size_t i = 0; i < before->replaced_count && count < LIMIT_REPLACED_COUNT_MAX; i++)
+        if (before->replaced[i].until_ms > until_ms - LIMIT_ROLLOUT_MS_MAX) // no run waits longer
+            out[count++] = (struct definition_replaced){before->replaced[i].id, MIN_OF(before->replaced[i].until_ms, until_ms)};
+    return count;
+}
+
 void definition_set_version(struct definition *definition, const struct definition *of)
 {
     definition->incarnation = of->incarnation;
@@ -365,6 +392,8 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->edited_from = of->edited_from;
     definition->settles = of->settles;
     definition->settle_count = of->settle_count;
+    definition->replaced = of->replaced;
+    definition->replaced_count = of->replaced_count;
     definition->schedule_version = of->schedule_version;
     definition->since = of->since;
     definition->retry_since = of->retry_since;

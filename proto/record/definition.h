@@ -158,6 +158,11 @@ struct definition_group { // a concurrency limit shared by jobs of one namespace
 #define DEFINITION_WORD_MEMBER(member)               enum definition_##member member;
 #define DEFINITION_MEMBER(number, kind, member, max) DEFINITION_##kind##_MEMBER(member)
 
+struct definition_replaced { // an earlier version of a job
+    struct hash id;
+    int64_t until_ms; // wall time of the edit that replaced it
+};
+
 struct definition {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -167,6 +172,9 @@ struct definition {
     struct hash edited_from;    // record id of the previous version, or zero for the first
     const struct hash *settles; // record ids of conflicting versions that this one deliberately overrides
     size_t settle_count;
+    // The earlier versions under which runs that were already due may finish, newest first
+    const struct definition_replaced *replaced;
+    size_t replaced_count;
     uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried
@@ -256,6 +264,14 @@ const char *definition_zone_rule(const char *zone); // returns the rule within `
 
 // Returns the channel name of an alert channel job ("phone" for "notify/phone"), or NULL for any other job.
 const char *definition_channel_name(const char *job);
+
+// Returns true if a run that became due at `due_ms` may start under the earlier version `id`, although `current`
+// has replaced that version. An edit dated far after `wall_ms` was signed with a wrong clock and allows nothing.
+bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms, int64_t wall_ms);
+// Fills `out` with the versions that an edit of `before`, whose record id is `id`, replaces at `until_ms`.
+// Returns their number.
+size_t definition_list_replaced(const struct definition *before, const struct hash *id, int64_t until_ms,
+                                struct definition_replaced out[LIMIT_REPLACED_COUNT_MAX]);
 
 // Copies the version metadata (incarnation, versions, stamps, edit history) from `of`, leaving the job's
 // settings unchanged.

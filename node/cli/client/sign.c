@@ -76,6 +76,8 @@ static int sync_clock(struct client *client, struct signer *signer)
             "the agent's clock is %s %s this command's clock, so nothing was signed; correct the clock first",
             print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
     stamp_seen(&signer->stamps, reply.is.status.stamp);
+    // An edit must be dated after the runs that the agent has seen, even if this command's clock is behind.
+    stamp_seen(&signer->stamps, stamp_of_wall_ms(reply.is.status.wall_ms));
     return COMMAND_DONE;
 }
 

@@ -1,5 +1,7 @@
 #include "node/cli/jobfile/job_change.h"
 
+#include "crdt/hlc_stamp.h"
+
 void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base)
 {
     struct definition_trigger *triggers = job->triggers;
@@ -37,6 +39,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->version = 1;
     definition->stamp = stamp;
     definition->edited_from = (struct hash){0};
+    definition->replaced_count = 0;
     definition->schedule_version = 1;
     definition->since = stamp;
     definition->retry_since = 0;
@@ -48,7 +51,7 @@ static bool tries_more(const struct definition *definition, const struct definit
            (definition->on_lost == DEFINITION_ON_LOST_RERUN && before->on_lost != DEFINITION_ON_LOST_RERUN);
 }
 
-void job_change_set_next(struct definition *definition, const struct job_change_base *base, uint64_t stamp)
+void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp)
 {
     const struct definition *before = base->definition;
     struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
@@ -59,6 +62,8 @@ void job_change_set_next(struct definition *definition, const struct job_change_
     definition->edited_from = base->id;
     definition->settles = base->settles;
     definition->settle_count = base->settle_count;
+    definition->replaced = base->replaced;
+    definition->replaced_count = definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
     definition->schedule_version = before->schedule_version + !is_same;
     definition->since = is_same ? before->since : stamp;
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;

@@ -27,7 +27,9 @@ struct job_change_base {
     struct hash id;
     struct hash settles[LIMIT_SETTLED_COUNT_MAX];
     size_t settle_count;
+    struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // filled by job_change_set_next()
 };
-void job_change_set_next(struct definition *definition, const struct job_change_base *base, uint64_t stamp);
+// Makes `definition` the version after `base`. It then points into `base`.
+void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp);
 
 #endif

@@ -26,6 +26,7 @@
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
+#include "node/core/job/run_version.h"
 
 #include <string.h>
 
@@ -119,7 +120,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
 {
     const struct attempts_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
-                         job->triggers[key->trigger].compiled;
+                         job->triggers[key->trigger].compiled && run_version_is_of_schedule(job, key);
     // A run triggered by a boot may start later than one triggered by another event, because the agent may
     // start long after the machine boots.
     if (attempts_is_event(key))
@@ -171,8 +172,7 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
                                          const struct attempts_row *due, const struct plan *plan)
 {
-    bool is_current = plan->key.schedule_version == job->spec.schedule_version ||
-                      plan->key.trigger == OCCURRENCE_RUN_REQUEST;
+    bool has_version = run_version_find(schedule->jobs, job, &plan->key, plan->attempt + plan->may_have_run, NULL);
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_too_late =
         plan->is_beyond_limit ||
@@ -186,7 +186,7 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
     if (plan->may_have_run && (is_too_late || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
                                attempts_last_attempt(due) >= retry_attempts_max(definition)))
         return LEDGER_LOST;
-    if (!is_current || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
+    if (!has_version || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
     return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
 }
@@ -215,7 +215,7 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         reason = reason_make(REASON_RETRY_AFTER_TOTAL_LIMIT, plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_expired(schedule->jobs, job, &plan->key))
         reason_append(&reason, start_time_why_expired(schedule->jobs, job, &plan->key));
-    else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
+    else if (!plan->open && !run_version_find(schedule->jobs, job, &plan->key, plan->attempt, NULL))
         reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
     else if (plan->attempt > 1 && !plan->is_lost)
         reason = reason_make(REASON_RETRY_NO_NODE, plan->attempt);

@@ -16,6 +16,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
+#include "node/core/job/run_version.h"
 
 void launch_send_definition(struct schedule *schedule, struct job *job)
 {
@@ -45,6 +46,13 @@ void launch_resend(struct schedule *schedule, struct run *run)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     if (job && job->spec.zone_tag)
         apply_zone_rules(job, run, &frame.start);
+    if (job && job->row && !hash_equal(&run->start.definition, &job->spec.definition_id)) {
+        // The runner needs the current definition to accept a replaced one. The scheduler has judged the
+        // run's lateness by the current catch-up window, so the old window must not apply.
+        runner_feed_record(schedule->self, &job->spec.definition_id);
+        if (frame.start.cause == FRAME_SCHEDULED || frame.start.cause == FRAME_CATCH_UP)
+            frame.start.cause = FRAME_QUEUED;
+    }
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     run->is_refused = false;
@@ -70,8 +78,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->was_held = pending->is_held;
     run->ready_ms = condition_ready_ms(schedule, pending);
     run->state = RUN_STARTING;
-    run->start = (struct frame_start){.definition = job->spec.definition_id,
-                                      .trigger = pending->key.trigger,
+    run->start = (struct frame_start){.trigger = pending->key.trigger,
                                       .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
                                       .task = spread_task_of(&pending->key.target),
                                       .due_ms = pending->key.due_ms,
@@ -79,6 +86,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .cause_record = pending->key.cause,
                                       .attempt = (uint16_t)pending->attempt,
                                       .generation = generation};
+    (void)run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
     if (attempts_is_backfill(&run->key))
         run->start.cause = FRAME_BACKFILL;
     if (attempts_is_event(&run->key))

@@ -15,6 +15,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
+#include "crdt/job_table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -72,6 +73,18 @@ struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const s
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
+// Sends the executor the replaced definition that the claim names. The job table does not synchronize those.
+static void send_replaced(struct schedule *schedule, const struct ledger_claim *claim)
+{
+    const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){claim->definition});
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    if (!record)
+        return;
+    const struct bytes envelope = table_record_bytes(record);
+    message_list_encode(&envelope, 1, &body);
+    (void)links_send(schedule->net, &claim->executor, MESSAGE_RECORDS, buffer_view(&body));
+}
+
 // Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first
 // sends their results, which that node needs as proof that the run may start.
 void remote_dispatch_send_message(struct schedule *schedule, const struct job *job,
@@ -83,6 +96,8 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
+    if (!hash_equal(&item->claim.definition, &job->spec.definition_id) && item->tries <= REMOTE_DISPATCH_TRIES)
+        send_replaced(schedule, &item->claim);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }

@@ -26,6 +26,7 @@
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
+#include "node/core/job/run_version.h"
 
 enum {
     RUNS_TICK_MS = 100, // minimum interval between scans of the runs, which may number hundreds
@@ -206,18 +207,14 @@ static void withdraw(struct schedule *schedule, struct run *run)
     discard_run(schedule, run, job);
 }
 
-// Prepares START for a resend with the job's current definition. Returns false if the run must not start any
+// Prepares START for a resend under the version that now applies. Returns false if the run must not start any
 // more.
 static bool renew_start(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = job_of(schedule, run);
-    bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
-    if (!job || !job->row || job->suspension || !owner_state_may_start(&job->ownership) ||
-        (!is_manual && job->spec.schedule_version != run->key.schedule_version) ||
-        is_too_late(schedule, job, run))
-        return false;
-    run->start.definition = job->spec.definition_id;
-    return true;
+    return job && job->row && !job->suspension && owner_state_may_start(&job->ownership) &&
+           !is_too_late(schedule, job, run) &&
+           run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
 }
 
 static void record_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
@@ -248,7 +245,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
         return;
     run->is_refused = true;
     struct job *job = jobs_find(schedule->jobs, run->job);
-    bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
+    struct hash definition;
+    bool is_edited = job && job->row && (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &definition) || !hash_equal(&frame->start.definition, &definition));
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
     // while the frame was in transit. In those cases send START again if the run may still start.
@@ -400,16 +398,14 @@ void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
     finish_if_over(schedule, run);
 }
 
-// Resends a START frame that the runner has refused for now. The frame names the job's current definition,
-// since the job may have been edited. If the job no longer has this due time, records the run as skipped
-// instead.
+// Resends a START frame that the runner has refused for now. If an edit of the job has left the run without a
+// version to start under, records the run as skipped instead.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
-    bool is_manual = run->key.trigger == OCCURRENCE_RUN_REQUEST;
     const char *reason = NULL;
     if (!job || !job->row || job->incarnation != run->incarnation)
         reason = REASON_CONST(DELETED_BEFORE_START);
-    else if (!is_manual && job->spec.schedule_version != run->key.schedule_version)
+    else if (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition))
         reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
     else if (run->is_cancelled)
         reason = REASON_CONST(CANCELLED_BEFORE_START);
@@ -420,7 +416,6 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
         return;
     }
     if (!reason) {
-        run->start.definition = job->spec.definition_id;
         // Do not resend START while the run queue has this run frozen, because the runner cannot freeze a run
         // that it has not started.
         if (!run->is_frozen)

@@ -24,6 +24,9 @@
 #include "proto/base/sorted_array.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
+#include "node/core/job/run_version.h"
+#include "node/ledger/retry_backoff.h"
+#include "crdt/hlc_stamp.h"
 
 bool schedule_run_due(struct schedule *schedule)
 {
@@ -180,6 +183,31 @@ static void close_late(struct schedule *schedule, struct job *job, const struct 
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &fields);
 }
 
+// Returns true if the attempt is a retry that the job's current definition no longer asks for. A task that a
+// resumed rollout repeats is not a retry.
+static bool is_unwanted_retry(const struct schedule *schedule, const struct job *job, const struct jobs_pending *pending)
+{
+    if (pending->attempt == 1 || job->ownership.is_executor || jobs_is_fanout(job, &pending->key.target))
+        return false;
+    const struct attempts_key parent_key = attempts_parent_of(&pending->key);
+    const struct attempts_row *due = attempts_find(&job->attempts, &pending->key),
+        *parent = jobs_is_task(job, &pending->key.target) ? attempts_find(&job->attempts, &parent_key) : NULL;
+    const struct attempt *failed = due ? attempts_last_ended(due) : NULL, *stop = parent ? attempts_last_ended(parent) : NULL;
+    return failed && ledger_status_is(failed->status, LEDGER_IS_COMMAND_FAILURE) &&
+           !(stop && stop->ended_ms >= failed->ended_ms) &&
+           !retry_is_wanted(jobs_definition(schedule->jobs, job), failed->number, failed->status, INT64_MAX);
+}
+
+// Records the outcome of an attempt that cannot start under any version of the job. It is `missed` unless it
+// was claimed ahead for a due time that the edit has removed.
+static void close_edited(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    if (pending->key.due_ms > stamp_wall_ms(job->spec.since) && !run_version_is_of_schedule(job, &pending->key))
+        schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    else
+        schedule_close(schedule, job, &pending->key, LEDGER_MISSED, REASON_CONST(VERSION_UNUSABLE));
+}
+
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
@@ -190,6 +218,8 @@ void schedule_expire(struct schedule *schedule, struct job *job)
         struct jobs_pending pending = job->pending.items[i];
         if (is_too_late(schedule, job, &pending)) {
             close_late(schedule, job, &pending);
+        } else if (is_unwanted_retry(schedule, job, &pending)) {
+            schedule_skip(schedule, job, &pending, reason_make(REASON_RETRY_REMOVED, pending.attempt).packed);
         } else if (!pending.entry && !schedule_may_start(schedule, job) &&
                    schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
             admission_give_up(schedule, job, &pending);
@@ -211,8 +241,10 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
-    if (key->trigger != OCCURRENCE_RUN_REQUEST && key->schedule_version != job->spec.schedule_version)
-        schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    if (is_unwanted_retry(schedule, job, pending))
+        schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);
+    else if (!run_version_find(schedule->jobs, job, key, pending->attempt, NULL))
+        close_edited(schedule, job, pending);
     else if (attempts_is_event(key) && !cause_describe(schedule->sources, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
@@ -238,7 +270,9 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
 // this node's run queue. Returns false if it is no longer pending on this node.
 static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    if (!job->ownership.is_executor && jobs_is_fanout(job, &pending->key.target)) {
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    if (!job->ownership.is_executor && node_id_is_zero(&pending->key.target) &&
+        run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) && version.definition->fanout.kind) {
         fanout_begin(job, &pending->key);
         return false;
     }

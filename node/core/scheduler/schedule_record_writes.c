@@ -11,12 +11,15 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/core/job/run_version.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct attempts_key *key, uint32_t attempt)
 {
     assert(attempt > 0);
     struct occurrence_id occurrence = jobs_occurrence_id(job, key);
+    struct hash definition;
+    (void)run_version_find(schedule->jobs, job, key, attempt, &definition);
     return (struct ledger_claim){
         .occurrence = jobs_occurrence(job, key),
         .root = cause_root(schedule->sources, job, key),
@@ -25,7 +28,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .executor_generation = schedule->self->generation,
         .attempt = attempt,
         .epoch = job->ownership.epoch,
-        .definition = job->spec.definition_id,
+        .definition = definition,
         .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
         .count = 1,
         .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
@@ -113,7 +116,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.exit_code = -1;
     result.count = 1;
     result.generation = attempt->generation;
-    result.definition = job->spec.definition_id;
+    result.definition = attempt->definition;
     ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);

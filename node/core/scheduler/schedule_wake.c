@@ -16,6 +16,7 @@
 #include "node/ledger/rollout_batches.h"
 #include "proto/base/timer_heap.h"
 #include "proto/record/definition.h"
+#include "node/core/job/run_version.h"
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
@@ -111,9 +112,11 @@ static uint32_t local_run_limit(const struct definition *definition)
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
-    if (schedule_is_admitted(job, pending))
-        return job->run_count + job->pending.queued_count <
-               local_run_limit(jobs_definition(schedule->jobs, job));
+    if (schedule_is_admitted(job, pending)) {
+        CLEANUP(run_version_deinit) struct run_version version = {0};
+        return !run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) ||
+               job->run_count + job->pending.queued_count < local_run_limit(version.definition);
+    }
     uint32_t count = schedule_count_active(schedule, job);
     bool is_below_limit = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
     return is_below_limit && !is_preceded(schedule, job, pending);

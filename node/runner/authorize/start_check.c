@@ -5,6 +5,8 @@
 
 #include "crdt/scope_match.h"
 #include "node/runner/exec/environment.h"
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
 
@@ -66,6 +68,15 @@ static int rule_fresh(struct check *check)
     return 0;
 }
 
+// Returns true if the job's current definition lists the one in the START frame as replaced. The network
+// process sends the current definition before such a frame.
+static bool is_listed(struct check *check, const struct rollback_entry *latest)
+{
+    return definition_cache_decode(&check->context->verified->definitions, &latest->definition.by.id, &check->arena, &check->current) &&
+           check->current.incarnation == check->definition.incarnation &&
+           definition_lets_finish(&check->current, &check->start->definition, 0, check->context->wall_ms);
+}
+
 static int rule_definition(struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -78,7 +89,8 @@ static int rule_definition(struct check *check)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
     if (incarnation % 2 == 0)
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
-    if (!hash_equal(&latest->definition.by.id, &check->start->definition))
+    check->is_replaced = !hash_equal(&latest->definition.by.id, &check->start->definition);
+    if (check->is_replaced && !is_listed(check, latest))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
     if (rollback_is_paused(latest, check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
@@ -137,9 +149,8 @@ static int rule_permission(struct check *check)
 }
 
 // Checks that the job's label selector and node names match this node.
-static int verify_placement(struct check *check)
+static int verify_placement(struct check *check, const struct definition *definition)
 {
-    const struct definition *definition = &check->definition;
     if (!labels_cover(&check->self->labels, &definition->where))
         return check_deny(check, REASON_SELECTOR_MISMATCH);
     if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
@@ -164,7 +175,9 @@ static int verify_task(struct check *check)
 static int rule_target(struct check *check)
 {
     const struct definition *definition = &check->definition;
-    int outcome = verify_placement(check);
+    int outcome = verify_placement(check, definition);
+    if (!outcome && check->is_replaced)
+        outcome = verify_placement(check, &check->current);
     if (outcome)
         return outcome;
     if (check->request && !check->request->targets_self)
@@ -176,6 +189,30 @@ static int rule_target(struct check *check)
     if (check->start->targeted != each_node)
         return check_deny(check, each_node ? REASON_TARGET_MISSING : REASON_TARGET_UNEXPECTED);
     return 0;
+}
+
+// Returns the wall time at which the run became due according to a record that an operator signed, or
+// INT64_MAX. A compromised network process could backdate any other cause, and any start with a clock offset.
+static int64_t signed_due_ms(const struct check *check)
+{
+    const struct frame_start *start = check->start;
+    if (start->clock_offset_ms)
+        return INT64_MAX;
+    if (check->request)
+        return stamp_wall_ms(check->request->request.stamp);
+    if (check->event)
+        return check->event->is_from_node ? INT64_MAX : stamp_wall_ms(check->event->event.stamp);
+    bool has_calendar = hash_is_zero(&start->cause_record) && due_has_calendar(&check->definition.triggers[start->trigger]);
+    return has_calendar ? start->due_ms + start->zone_shift_ms : INT64_MAX;
+}
+
+static int rule_due(struct check *check)
+{
+    int outcome = check_due(check);
+    if (!outcome && check->is_replaced &&
+        !definition_lets_finish(&check->current, &check->start->definition, signed_due_ms(check), check->context->wall_ms))
+        return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
+    return outcome;
 }
 
 // Returns true if the occurrence started too early because the clock was wrong, and may start again at its
@@ -258,7 +295,7 @@ static int rule_environment(struct check *check)
 
 static int (*const RULES[])(struct check *check) = {
     rule_fresh, rule_definition, rule_permission,   rule_target,
-    check_due,  rule_capacity,   rule_at_most_once, rule_environment,
+    rule_due,  rule_capacity,   rule_at_most_once, rule_environment,
 };
 
 static int apply_rules(struct check *check, size_t first, size_t end)
@@ -276,7 +313,9 @@ int check_eligibility(struct check *check, const struct check_context *context,
 {
     init_check(check, context, start);
     int outcome = apply_rules(check, 1, 3);
-    return outcome ? outcome : verify_placement(check);
+    if (!outcome && check->is_replaced)
+        return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
+    return outcome ? outcome : verify_placement(check, &check->definition);
 }
 
 int check_start(struct check *check, const struct check_context *context, const struct frame_start *start)

@@ -296,12 +296,14 @@ static const char *text_of(int64_t wall_ms, char out[32])
 }
 
 // Returns why the core must not start this definition, given what it knows, or NULL if it may.
-static const char *refusal_reason(const struct core *core, const char *job, const struct hash *definition)
+static const char *refusal_reason(const struct sim_node *node, const struct sim_version *version, const struct frame_start *start)
 {
-    const struct table_job *row = jobs_row(&core->jobs, job);
+    const struct core *core = node->core;
+    const struct table_job *row = jobs_row(&core->jobs, version->job);
     if (!row || !row->active || row->incarnation % 2 == 0)
         return "deleted";
-    if (!hash_equal(&row->active->id.hash, definition))
+    if (!hash_equal(&row->active->id.hash, &start->definition) &&
+        !(row->incarnation == version->incarnation && sim_jobs_may_finish(node->sim, start)))
         return "changed";
     return table_job_is_paused(row, core->self.wall_ms) ? "paused" : NULL;
 }
@@ -341,7 +343,7 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
         sim_fail(sim, "machine %zu requests %s although it is a passive clone of %s", node->index + 1,
                  version->job, node->identity->name);
     check_owner(sim, node, version->job, &frame->run);
-    const char *reason = refusal_reason(node->core, version->job, &start->definition);
+    const char *reason = refusal_reason(node, version, start);
     if (!sim_rule(sim, SIM_RULE_ALLOWED, !reason))
         sim_fail(sim, "%s requests %s, due %s, attempt %u, which it knows to be %s", node->identity->name,
                  version->job, text_of(start->due_ms, due), start->attempt, reason);

@@ -3,6 +3,8 @@
 #include "tests/sim/world/sim.h"
 #include "tests/unit/support/support_records.h"
 #include "tests/unit/support/support_trust.h"
+#include "proto/local/runner_frame.h"
+#include "crdt/hlc_stamp.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,6 +88,12 @@ const struct sim_version *sim_jobs_version_of(const struct sim *sim, const struc
         if (hash_equal(&sim->jobs->signed_[i].id, definition))
             return &sim->jobs->versions[sim->jobs->signed_[i].version];
     return NULL;
+}
+
+bool sim_jobs_may_finish(const struct sim *sim, const struct frame_start *start)
+{
+    const struct sim_signed *item = FIND_BY(sim->jobs->signed_, sim->jobs->signed_count, id, &start->definition);
+    return item && item->until_ms && (!hash_is_zero(&start->cause_record) || start->due_ms + start->zone_shift_ms <= item->until_ms);
 }
 
 bool sim_jobs_was_due(const struct sim *sim, const struct hash *definition, int64_t due_ms)
@@ -242,6 +250,16 @@ static void remember(struct sim *sim, const struct sim_name *name)
             item->version = i;
 }
 
+static void list_replaced(struct sim *sim, struct sim_name *name, int64_t until_ms)
+{
+    struct definition_replaced earlier[LIMIT_REPLACED_COUNT_MAX];
+    const struct definition before = {.replaced = earlier, .replaced_count = name->replaced_count};
+    struct sim_signed *item = FIND_BY(sim->jobs->signed_, sim->jobs->signed_count, id, &name->definition);
+    memcpy(earlier, name->replaced, sizeof earlier);
+    name->replaced_count = definition_list_replaced(&before, &name->definition, until_ms, name->replaced);
+    item->until_ms = until_ms;
+}
+
 struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
 {
     struct sim_name *name = find_or_add(sim, job->name);
@@ -258,8 +276,12 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
         name->incarnation = name->incarnation ? name->incarnation + 1 : 1;
         name->version = 0;
         name->is_deleted = false;
-        name->pause_count = 0;
+        name->pause_count = name->replaced_count = 0;
+    } else {
+        list_replaced(sim, name, stamp_wall_ms(definition.stamp));
     }
+    definition.replaced = name->replaced;
+    definition.replaced_count = name->replaced_count;
     definition.incarnation = name->incarnation;
     definition.version = ++name->version;
     if (is_new_schedule) {

@@ -252,7 +252,8 @@ static struct denial check_definition(const struct sim_runner *runner, const str
 {
     const struct table_job *row =
         table_find_job(&runner->table, definition->namespace_name, definition->name);
-    if (!row || !row->active || !hash_equal(&row->active->id.hash, &start->definition))
+    if (!row || !row->active || row->incarnation != definition->incarnation ||
+        !(hash_equal(&row->active->id.hash, &start->definition) || sim_jobs_may_finish(runner->node->sim, start)))
         return (struct denial){1, "not the definition in force"};
     if (table_job_is_paused(row, sim_node_wall_ms(runner->node)))
         return (struct denial){1, "paused"};

@@ -157,6 +157,7 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user));
     job_view_base(&revoking->session.trust, view, &base);
     job_change_set_next(&definition, &base, sign_stamp(signer));
+    definition.replaced_count = 0; // nothing more may start under the revoked key's versions
     sign_definition(signer, &definition, session_add(&revoking->session));
     return COMMAND_DONE;
 }

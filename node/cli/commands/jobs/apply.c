@@ -100,8 +100,8 @@ static void draft_step(struct session *session, struct step *step, const struct 
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
-    // Drop the list of resolved conflicts, because it points into `base`, which goes out of scope.
-    definition->settle_count = 0;
+    // Drop the lists that point into `base`, which goes out of scope.
+    definition->settle_count = definition->replaced_count = 0;
 }
 
 static int check_conflicts(const struct plan *plan, const struct job_view *view)

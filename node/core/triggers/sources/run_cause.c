@@ -24,10 +24,17 @@ enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *so
                                                              : DEFINITION_CRON;
 }
 
+// Returns the kind of the occurrence's trigger. Of a replaced schedule's runs without a due time, only those
+// of custom events continue (job/run_version.h).
+static enum definition_trigger_kind kind_of(const struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
+{
+    return key->schedule_version == job->spec.schedule_version ? cause_trigger_kind(sources, job, key->trigger) : DEFINITION_EVENT;
+}
+
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key)
 {
-    if (cause_trigger_kind(sources, job, key->trigger) != DEFINITION_BOOT)
+    if (kind_of(sources, job, key) != DEFINITION_BOOT)
         return sources->self->wall_ms;
     uint64_t delay_ms = jobs_definition(sources->jobs, job)->triggers[key->trigger].delay_ms;
     return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, delay_ms);
@@ -42,7 +49,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
         if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-    } else if (cause_trigger_kind(sources, job, key->trigger) == DEFINITION_AFTER) {
+    } else if (kind_of(sources, job, key) == DEFINITION_AFTER) {
         completions_root(sources, job, key, &root);
     } else {
         const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
@@ -113,7 +120,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
 {
     const struct member_events_change *change;
     struct hash boot;
-    switch (cause_trigger_kind(sources, job, key->trigger)) {
+    switch (kind_of(sources, job, key)) {
     case DEFINITION_EVENT:
         return event_set_find(&sources->self->events, &key->cause) != NULL;
     case DEFINITION_MEMBER:
@@ -134,7 +141,7 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
 {
     if (!attempts_is_event(key))
         return NULL;
-    enum definition_trigger_kind kind = cause_trigger_kind(sources, job, key->trigger);
+    enum definition_trigger_kind kind = kind_of(sources, job, key);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
                              kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
@@ -143,7 +150,7 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
 struct reason cause_explain(const struct trigger_sources *sources, const struct job *job,
                             const struct attempts_key *key)
 {
-    switch (cause_trigger_kind(sources, job, key->trigger)) {
+    switch (kind_of(sources, job, key)) {
     case DEFINITION_BOOT:
         return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:

@@ -1,0 +1,179 @@
+#include "node/core/job/run_version.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "node/calendar/due_times.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/local_due_times.h"
+#include "node/core/state/self.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/retry_backoff.h"
+
+struct subject { // the attempt for which a version is wanted
+    const struct jobs *jobs;
+    const struct job *job;
+    const struct definition *current;
+    const struct attempts_key *key;
+    uint32_t attempt;
+};
+
+bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key)
+{
+    return key->trigger == OCCURRENCE_RUN_REQUEST || key->schedule_version == job->spec.schedule_version;
+}
+
+static const struct attempt *latest_attempt(const struct attempts_row *due)
+{
+    const struct attempt *latest = due ? attempts_find_fanout(due) : NULL;
+    if (latest || !due)
+        return latest;
+    const struct attempt *ended = attempts_last_ended(due);
+    latest = attempts_open_above(due, ended ? ended->number : 0);
+    return latest ? latest : ended;
+}
+
+// Returns the attempt that tells which version the occurrence began with, or NULL if it has not been claimed.
+// A task follows its fan-out run, and an executor follows the owner's claim.
+static const struct attempt *find_precedent(const struct job *job, const struct attempts_key *key)
+{
+    const struct attempts_key parent = attempts_parent_of(key);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    const struct attempt *found = due && job->ownership.is_executor ? attempts_find_assigned(due) : NULL;
+    if (!found && jobs_is_task(job, &key->target))
+        found = latest_attempt(attempts_find(&job->attempts, &parent));
+    return found ? found : latest_attempt(due);
+}
+
+static bool has_tasks(const struct job *job, const struct attempts_key *key)
+{
+    return jobs_is_task(job, &key->target) ||
+           (node_id_is_zero(&key->target) && attempts_next_task(&job->attempts, key, NULL));
+}
+
+// Returns the wall time at which the occurrence became due according to a record that an operator signed, or
+// INT64_MAX if there is no such record.
+static int64_t signed_due_ms(const struct subject *of, const struct definition *definition)
+{
+    const struct self *self = of->jobs->self;
+    const struct attempts_key *key = of->key;
+    if (attempts_is_event(key)) {
+        const struct event_set_item *event = event_set_find(&self->events, &key->cause);
+        return event && !event->is_from_node ? stamp_wall_ms(event->stamp) : INT64_MAX;
+    }
+    if (!hash_is_zero(&key->cause)) {
+        const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
+        return request ? stamp_wall_ms(request->stamp) : INT64_MAX;
+    }
+    bool has_calendar =
+        key->trigger < definition->trigger_count && due_has_calendar(&definition->triggers[key->trigger]);
+    return has_calendar ? key->due_ms + local_due_shift_ms(of->job, key) : INT64_MAX;
+}
+
+// Returns false if the attempt would run on this node, but the replaced definition excludes the node.
+static bool allows_self(const struct subject *of, const struct definition *replaced)
+{
+    const struct self *self = of->jobs->self;
+    const struct node_id *target = &of->key->target;
+    bool is_local = node_id_is_zero(target) ? !replaced->fanout.kind
+                                            : spread_task_of(target).number || node_id_equal(target, &self->id);
+    const struct directory_node *node = directory_find(&self->directory, &self->id);
+    return !is_local || (node && labels_cover(&node->labels, &replaced->where) &&
+                         definition_allows_name(replaced, node->name));
+}
+
+// Returns false for a retry that only the current definition asks for.
+static bool allows_attempt(const struct subject *of, const struct definition *replaced)
+{
+    if (replaced->fanout.kind == SPREAD_ROLLING)
+        return true;
+    bool is_added =
+        of->current->retry_times > replaced->retry_times && run_version_is_of_schedule(of->job, of->key);
+    return of->attempt <= (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
+}
+
+// Decodes a replaced definition into `version`. Returns false if the attempt cannot start under it.
+static bool load_replaced(struct run_version *version, const struct subject *of, const struct hash *id)
+{
+    const struct self *self = of->jobs->self;
+    const struct table_record *record = table_find_record(&self->table, &(struct record_id){*id});
+    const struct definition *replaced = &version->replaced;
+    if (!record || record->kind != TABLE_RECORD_DEFINITION || record->job != of->job->row ||
+        record->permission != PERMISSION_GRANTED || (self->clock.correction_ms && !of->job->spec.needs_clock))
+        return false;
+    const struct node_id signer = table_record_signer(record);
+    table_record_definition(record, &version->arena, &version->replaced);
+    // The nodes exchange and fold the records of a run according to the job's current kind of placement.
+    bool is_same_kind = replaced->spread == of->current->spread && (replaced->fanout.kind == SPREAD_ROLLING) ==
+                                                                       (of->current->fanout.kind == SPREAD_ROLLING);
+    return is_same_kind &&
+           (of->key->trigger == OCCURRENCE_RUN_REQUEST ||
+            of->key->schedule_version == replaced->schedule_version) &&
+           !permission_has_expired(&self->authority, &signer, self->wall_ms) && allows_self(of, replaced) &&
+           allows_attempt(of, replaced) &&
+           definition_lets_finish(of->current, id, signed_due_ms(of, replaced), self->wall_ms);
+}
+
+// Tries the claimed version. A claim is written ahead of its due time, so a run without tasks may also belong
+// to one of the versions after it.
+static bool find_replaced(struct run_version *version, const struct subject *of)
+{
+    bool is_reached = false;
+    for (size_t i = of->current->replaced_count; i-- > 0;) {
+        const struct hash *id = &of->current->replaced[i].id;
+        bool is_claimed = hash_equal(id, &version->id);
+        is_reached |= is_claimed;
+        if ((is_claimed || (is_reached && !has_tasks(of->job, of->key))) && load_replaced(version, of, id)) {
+            version->id = *id;
+            version->definition = &version->replaced;
+            return true;
+        }
+    }
+    return false;
+}
+
+// Returns true if a run that began under another version may continue under the current one.
+static bool may_switch(const struct subject *of)
+{
+    if (!has_tasks(of->job, of->key))
+        return true;
+    const struct attempts_key *task =
+        node_id_is_zero(&of->key->target) ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key : of->key;
+    return of->current->fanout.count && spread_task_of(&task->target).count == of->current->fanout.count;
+}
+
+bool run_version_init(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                      const struct attempts_key *key, uint32_t attempt)
+{
+    const struct subject of = {jobs, job, jobs_definition(jobs, job), key, attempt};
+    const struct attempt *precedent = find_precedent(job, key);
+    bool is_edited = precedent && !hash_is_zero(&precedent->definition) &&
+                     !hash_equal(&precedent->definition, &job->spec.definition_id);
+    *version = (struct run_version){.id = is_edited ? precedent->definition : job->spec.definition_id};
+    if (!of.current)
+        return false;
+    if (is_edited && find_replaced(version, &of))
+        return true;
+    if (!run_version_is_of_schedule(job, key) || (is_edited && !may_switch(&of)))
+        return false;
+    version->id = job->spec.definition_id;
+    version->definition = of.current;
+    return true;
+}
+
+void run_version_deinit(struct run_version *version)
+{
+    arena_deinit(&version->arena);
+}
+
+bool run_version_find(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                      uint32_t attempt, struct hash *ret_id)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    bool is_found = run_version_init(&version, jobs, job, key, attempt);
+    if (ret_id)
+        *ret_id = version.id;
+    return is_found;
+}
