@@ -390,8 +390,10 @@ static bool is_old(const struct table *table, const struct table_record *record)
     bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
     // A definition ages from the job's last edit, because runs that were due by then may still need it.
     const struct table_record *active = record->job->active;
-    bool is_replaced = record->kind == TABLE_RECORD_DEFINITION && active && active->incarnation == record->incarnation;
-    return !is_waiting && stamp_wall_ms(is_replaced ? active->stamp : record->stamp) < table->pruned_ms - TABLE_OLD_MS;
+    bool is_replaced =
+        record->kind == TABLE_RECORD_DEFINITION && active && active->incarnation == record->incarnation;
+    return !is_waiting &&
+           stamp_wall_ms(is_replaced ? active->stamp : record->stamp) < table->pruned_ms - TABLE_OLD_MS;
 }
 
 static bool is_expired(const struct table *table, const struct table_record *record)

@@ -182,6 +182,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->status = MAX_OF(attempt->status, result->status);
         attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
         attempt->definition = result->definition;
+        attempt->awaits_nodes |= reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES;
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));
@@ -382,8 +383,9 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 {
     const struct attempt *ended = attempts_last_ended(due);
     const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
-    bool waits = open && open->number > 1 && due->skip == LEDGER_OPEN && due->status < LEDGER_OK &&
-                 due->settled_ms > before_ms - RETRY_KEEP_MS;
+    bool waits =
+        open && open->number > 1 && due->skip == LEDGER_OPEN && due->status < LEDGER_OK &&
+        due->settled_ms > before_ms - (ended && ended->awaits_nodes ? LIMIT_ROLLOUT_MS_MAX : RETRY_KEEP_MS);
     return !waits && due->status != LEDGER_OPEN && !attempts_find_fanout(due);
 }
 
@@ -461,7 +463,8 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
         settled += is_settled(&table->items[i], before_ms);
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_row *due = &table->items[i];
-        const bool is_old = due->settled_ms < (hash_is_zero(&due->key.cause) ? before_ms : causes_ms);
+        const bool is_old = due->settled_ms < (hash_is_zero(&due->key.cause) ? before_ms : causes_ms) &&
+                            (!due->needed_ms || due->needed_ms < before_ms);
         if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             free(due->attempts);

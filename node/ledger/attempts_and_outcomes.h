@@ -34,8 +34,9 @@ struct attempt {
     struct node_id executor;
     uint64_t generation; // the executor's generation
     struct ledger_epoch epoch;
-    struct hash definition; // the version named by the result or else the latest claim (core/job/run_version.h)
-    int64_t definition_ms;  // wall time of that claim
+    struct hash
+        definition; // the version named by the result or else the latest claim (core/job/run_version.h)
+    int64_t definition_ms; // wall time of that claim
     int64_t claimed_ms;
     int64_t ended_ms; // wall time of the result, or 0 if there is none
     // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.
@@ -47,6 +48,7 @@ struct attempt {
     struct ledger_epoch unsent;
     uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
     uint8_t loss;      // enum attempts_loss
+    bool awaits_nodes; // the result is that of a rollout that goes on when offline nodes return
     bool has_started;  // the result shows that the command was started
     bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
     bool is_cancelled; // this node, as the job's owner, has cancelled the attempt
@@ -66,7 +68,8 @@ struct attempts_row { // one occurrence and its attempts
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     int64_t settled_ms;        // wall time of the latest result or skip record
-    int64_t local_ms;          // the local time named by the occurrence's first known claim, or 0
+    int64_t needed_ms; // wall time until which the event behind the occurrence can fire a trigger, or 0
+    int64_t local_ms;  // the local time named by the occurrence's first known claim, or 0
     // Wall time at which the occurrence entered this node's run queue, or 0. It is saved here when the
     // occurrence leaves the queue without starting, for example because this node must take over the job
     // again.

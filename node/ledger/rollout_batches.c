@@ -10,11 +10,19 @@ static int64_t last_claimed_ms(const struct attempts_row *task)
     return claimed_ms;
 }
 
+const struct attempt *rollout_last_stop(const struct attempts_row *parent)
+{
+    for (size_t i = parent->attempt_count; i-- > 0;)
+        if (parent->attempts[i].status != LEDGER_OPEN && !parent->attempts[i].awaits_nodes)
+            return &parent->attempts[i];
+    return NULL;
+}
+
 // Returns true if the task was last assigned to a node before the rollout was last stopped. Both times were
 // recorded by whichever node owned the job at that moment.
 static bool is_before_stop(const struct attempts_row *parent, const struct attempts_row *task)
 {
-    const struct attempt *stop = attempts_last_ended(parent);
+    const struct attempt *stop = rollout_last_stop(parent);
     return stop && last_claimed_ms(task) <= stop->ended_ms;
 }
 
@@ -48,7 +56,34 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
 bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms)
 {
     const struct attempt *stop = attempts_last_ended(parent);
-    return stop && resumed_ms <= stop->ended_ms;
+    return stop && !stop->awaits_nodes && resumed_ms <= stop->ended_ms;
+}
+
+bool rollout_awaits_nodes(const struct attempts_row *parent)
+{
+    const struct attempt *ended = attempts_last_ended(parent);
+    return ended && ended->awaits_nodes;
+}
+
+bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms)
+{
+    return rollout_is_stopped(parent, resumed_ms) || rollout_awaits_nodes(parent);
+}
+
+bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task)
+{
+    const struct attempt *ended = attempts_last_ended(parent);
+    return task->status == LEDGER_OK && (!ended || last_claimed_ms(task) > ended->ended_ms);
+}
+
+bool rollout_is_canary(const struct attempt_table *table, const struct attempts_row *task,
+                       uint32_t canary_count)
+{
+    const struct attempts_key parent = attempts_parent_of(&task->key);
+    uint32_t earlier_count = 0;
+    for (const struct attempts_row *other = NULL; (other = attempts_next_task(table, &parent, other));)
+        earlier_count += other->status == LEDGER_OK && last_claimed_ms(other) < last_claimed_ms(task);
+    return earlier_count < canary_count;
 }
 
 bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count)

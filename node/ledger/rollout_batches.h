@@ -6,7 +6,8 @@
 //
 // All state is derived from the ledger, so any owner reaches the same decision. A stop is recorded as a
 // failed attempt of the fan-out run plus a claim for the next attempt, which waits until an operator resumes
-// the job.
+// the job. When only offline nodes are left, the rollout likewise gets a result and a new claim. It then
+// continues by itself as those nodes return, and its final result raises the outcome.
 #ifndef NODE_LEDGER_ROLLOUT_BATCHES_H
 #define NODE_LEDGER_ROLLOUT_BATCHES_H
 
@@ -26,6 +27,18 @@ struct rollout { // summary of the tasks in the attempt table
 
 struct rollout rollout_of(const struct attempt_table *table, const struct definition *definition,
                           const struct attempts_row *parent);
+// Returns the attempt with which the rollout was last stopped, or NULL.
+const struct attempt *rollout_last_stop(const struct attempts_row *parent);
+// Returns true if the rollout has a result for now, and continues when offline nodes return.
+bool rollout_awaits_nodes(const struct attempts_row *parent);
+// Returns true if the rollout waits for a resume or for offline nodes, and so does not keep the job busy.
+bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms);
+// Returns true if the task succeeded after the rollout's latest result. Its node must then stay online for
+// the rollout to continue.
+bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task);
+// Returns true if the task was among the first `canary_count` to succeed.
+bool rollout_is_canary(const struct attempt_table *table, const struct attempts_row *task,
+                       uint32_t canary_count);
 // Returns true if the rolling run was stopped and has not been resumed since.
 bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms);
 // Returns true if the task failed before the rollout was last stopped and has had no attempt since.

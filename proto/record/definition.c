@@ -248,7 +248,8 @@ static const struct codec_field FIELDS[] = {
     CODEC_COUNTER(9, struct definition, authority_number),
     CODEC_TEXTS(10, struct definition, needs, need_count, LIMIT_NEED_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
     CODEC_IDS(11, struct definition, settles, settle_count, LIMIT_SETTLED_COUNT_MAX),
-    CODEC_PARTS(250, struct definition, replaced, replaced_count, LIMIT_REPLACED_COUNT_MAX, struct definition_replaced, &REPLACED),
+    CODEC_PARTS(250, struct definition, replaced, replaced_count, LIMIT_REPLACED_COUNT_MAX,
+                struct definition_replaced, &REPLACED),
 
     CODEC_PARTS(20, struct definition, triggers, trigger_count, LIMIT_TRIGGER_COUNT_MAX,
                 struct definition_trigger, &TRIGGER),
@@ -364,7 +365,8 @@ const char *definition_channel_name(const char *job)
     return text_after(job, DEFINITION_CHANNELS "/");
 }
 
-bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms, int64_t wall_ms)
+bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
+                            int64_t wall_ms)
 {
     for (size_t i = 0; i < current->replaced_count; i++)
         if (hash_equal(&current->replaced[i].id, id))
@@ -380,7 +382,8 @@ size_t definition_list_replaced(const struct definition *before, const struct ha
     out[count++] = (struct definition_replaced){*id, until_ms};
     for (size_t i = 0; i < before->replaced_count && count < LIMIT_REPLACED_COUNT_MAX; i++)
         if (before->replaced[i].until_ms > until_ms - LIMIT_ROLLOUT_MS_MAX) // no run waits longer
-            out[count++] = (struct definition_replaced){before->replaced[i].id, MIN_OF(before->replaced[i].until_ms, until_ms)};
+            out[count++] = (struct definition_replaced){before->replaced[i].id,
+                                                        MIN_OF(before->replaced[i].until_ms, until_ms)};
     return count;
 }
 

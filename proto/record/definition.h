@@ -265,9 +265,11 @@ const char *definition_zone_rule(const char *zone); // returns the rule within `
 // Returns the channel name of an alert channel job ("phone" for "notify/phone"), or NULL for any other job.
 const char *definition_channel_name(const char *job);
 
-// Returns true if a run that became due at `due_ms` may start under the earlier version `id`, although `current`
-// has replaced that version. An edit dated far after `wall_ms` was signed with a wrong clock and allows nothing.
-bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms, int64_t wall_ms);
+// Returns true if a run that became due at `due_ms` may start under the earlier version `id`, although
+// `current` has replaced that version. An edit dated far after `wall_ms` was signed with a wrong clock and
+// allows nothing.
+bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
+                            int64_t wall_ms);
 // Fills `out` with the versions that an edit of `before`, whose record id is `id`, replaces at `until_ms`.
 // Returns their number.
 size_t definition_list_replaced(const struct definition *before, const struct hash *id, int64_t until_ms,

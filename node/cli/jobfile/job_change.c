@@ -63,7 +63,8 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->settles = base->settles;
     definition->settle_count = base->settle_count;
     definition->replaced = base->replaced;
-    definition->replaced_count = definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
+    definition->replaced_count =
+        definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
     definition->schedule_version = before->schedule_version + !is_same;
     definition->since = is_same ? before->since : stamp;
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;

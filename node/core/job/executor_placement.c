@@ -35,8 +35,9 @@ static bool is_pinned(const struct attempts_key *key)
 // may not: each node observes those events for itself, so another node's runner could not verify the event.
 static bool can_dispatch(const struct definition *definition, const struct attempts_key *key)
 {
-    return !attempts_is_event(key) || key->schedule_version != definition->schedule_version || (key->trigger < definition->trigger_count &&
-                                       definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
+    return !attempts_is_event(key) || key->schedule_version != definition->schedule_version ||
+           (key->trigger < definition->trigger_count &&
+            definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
 }
 
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,

@@ -77,8 +77,9 @@ static bool allows_self(const struct subject *of, const struct definition *repla
 {
     const struct self *self = of->jobs->self;
     const struct node_id *target = &of->key->target;
-    bool is_local = node_id_is_zero(target) ? !replaced->fanout.kind
-                                            : spread_task_of(target).number || node_id_equal(target, &self->id);
+    bool is_local = node_id_is_zero(target)
+                        ? !replaced->fanout.kind
+                        : spread_task_of(target).number || node_id_equal(target, &self->id);
     const struct directory_node *node = directory_find(&self->directory, &self->id);
     return !is_local || (node && labels_cover(&node->labels, &replaced->where) &&
                          definition_allows_name(replaced, node->name));
@@ -106,8 +107,9 @@ static bool load_replaced(struct run_version *version, const struct subject *of,
     const struct node_id signer = table_record_signer(record);
     table_record_definition(record, &version->arena, &version->replaced);
     // The nodes exchange and fold the records of a run according to the job's current kind of placement.
-    bool is_same_kind = replaced->spread == of->current->spread && (replaced->fanout.kind == SPREAD_ROLLING) ==
-                                                                       (of->current->fanout.kind == SPREAD_ROLLING);
+    bool is_same_kind =
+        replaced->spread == of->current->spread &&
+        (replaced->fanout.kind == SPREAD_ROLLING) == (of->current->fanout.kind == SPREAD_ROLLING);
     return is_same_kind &&
            (of->key->trigger == OCCURRENCE_RUN_REQUEST ||
             of->key->schedule_version == replaced->schedule_version) &&
@@ -139,8 +141,9 @@ static bool may_switch(const struct subject *of)
 {
     if (!has_tasks(of->job, of->key))
         return true;
-    const struct attempts_key *task =
-        node_id_is_zero(&of->key->target) ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key : of->key;
+    const struct attempts_key *task = node_id_is_zero(&of->key->target)
+                                          ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key
+                                          : of->key;
     return of->current->fanout.count && spread_task_of(&task->target).count == of->current->fanout.count;
 }
 

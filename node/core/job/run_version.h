@@ -1,4 +1,5 @@
-// run_version.h - decides under which version of a job's definition a run starts (rule 4 in docs/protocol.md).
+// run_version.h - decides under which version of a job's definition a run starts (rule 4 in
+// docs/protocol.md).
 //
 // A run that was due before an edit finishes under the version that it was claimed with: its queued attempt,
 // its retries and its remaining tasks. That version gives the command, its limits and the number of tasks.
@@ -19,7 +20,8 @@ struct job;
 struct jobs;
 
 struct run_version {
-    struct hash id; // record id of the definition; if the run cannot continue, the one that it was claimed with
+    struct hash
+        id; // record id of the definition; if the run cannot continue, the one that it was claimed with
     // NULL if the run cannot continue. Points to `replaced` or, like jobs_definition(), into the job table.
     const struct definition *definition;
     struct definition replaced;

@@ -4,6 +4,7 @@
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/arena.h"
@@ -11,7 +12,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
-#include "node/core/job/run_version.h"
 
 bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)
 {
@@ -49,7 +49,8 @@ static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, con
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    int64_t limit_ms = run_version_init(&version, jobs, job, key, 1) ? (int64_t)version.definition->total_limit_ms : 0;
+    int64_t limit_ms =
+        run_version_init(&version, jobs, job, key, 1) ? (int64_t)version.definition->total_limit_ms : 0;
     int64_t due_ms = limit_ms ? became_due_ms(jobs, job, key) : INT64_MAX;
     return due_ms == INT64_MAX ? INT64_MAX : due_ms + limit_ms;
 }
@@ -57,7 +58,8 @@ int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, cons
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    bool has_trigger = key->due_ms && hash_is_zero(&key->cause) && run_version_init(&version, jobs, job, key, 1) &&
+    bool has_trigger = key->due_ms && hash_is_zero(&key->cause) &&
+                       run_version_init(&version, jobs, job, key, 1) &&
                        key->trigger < version.definition->trigger_count;
     uint64_t expires_ms = has_trigger ? version.definition->triggers[key->trigger].expires_ms : 0;
     int64_t limit_ms = start_time_limit_ms(jobs, job, key);

@@ -9,6 +9,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
@@ -20,13 +21,13 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
+#include "node/ledger/rollout_batches.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
-#include "node/core/job/run_version.h"
 
 #include <string.h>
 
@@ -172,7 +173,8 @@ static bool is_superseded(const struct schedule *schedule, const struct job *job
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
                                          const struct attempts_row *due, const struct plan *plan)
 {
-    bool has_version = run_version_find(schedule->jobs, job, &plan->key, plan->attempt + plan->may_have_run, NULL);
+    bool has_version =
+        run_version_find(schedule->jobs, job, &plan->key, plan->attempt + plan->may_have_run, NULL);
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     bool is_too_late =
         plan->is_beyond_limit ||
@@ -379,7 +381,10 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         owner_recheck_later(schedule->jobs, job);
         return;
     }
-    if (!jobs_is_task(job, &due->key.target) && is_in_doubt(schedule, job, due, &plan))
+    // A rollout that waits for offline nodes is not in doubt because they are offline: its remaining tasks
+    // can run only on those nodes.
+    if (!jobs_is_task(job, &due->key.target) && !rollout_awaits_nodes(due) &&
+        is_in_doubt(schedule, job, due, &plan))
         return;
     if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;

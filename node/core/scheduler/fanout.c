@@ -1,9 +1,14 @@
 #include "node/core/scheduler/fanout.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_view_cache.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
@@ -69,12 +74,18 @@ struct fanout {
     struct schedule *schedule;
     struct job *job;
     struct attempts_key key;
+    const struct definition *version; // the definition that the run follows, or NULL if it cannot continue
     struct spread parts;
     struct rollout rollout;
     struct task_item *rest; // owned
     size_t rest_count, rest_capacity;
     uint32_t count; // total number of tasks
 };
+
+static const struct attempts_row *row_of(const struct fanout *fanout)
+{
+    return attempts_find(&fanout->job->attempts, &fanout->key);
+}
 
 static void add_if_new(struct fanout *fanout, struct task_item item)
 {
@@ -102,6 +113,20 @@ static int by_start_order(const void *left, const void *right)
     return order ? order : memcmp(&a->target, &b->target, sizeof a->target);
 }
 
+// Returns true if the node is offline, or has only just returned and may still lack the records for its task.
+static bool is_absent(const struct fanout *fanout, const struct node_id *id)
+{
+    const struct owner_view *view = owner_view_get(fanout->schedule->jobs);
+    const struct owner_view_node *node = FIND_BY(view->nodes, view->count, rank.id, id);
+    return !node || (rollout_awaits_nodes(row_of(fanout)) && (node->is_returning || !node->takes_work));
+}
+
+static bool is_selected(const struct definition *version, const struct directory_node *node)
+{
+    return !version ||
+           (labels_cover(&node->labels, &version->where) && definition_allows_name(version, node->name));
+}
+
 // Lists the remaining tasks of a rolling run, one for each eligible node that was in the fleet when the run
 // began.
 static void list_nodes(struct fanout *fanout)
@@ -111,12 +136,11 @@ static void list_nodes(struct fanout *fanout)
     for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
         if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
-            jobs_runs_on(schedule->jobs, fanout->job, &node->id) &&
+            jobs_runs_on(schedule->jobs, fanout->job, &node->id) && is_selected(fanout->version, node) &&
             placement_allows(schedule->jobs, &fanout->key, &node->id))
-            add_if_new(fanout,
-                       (struct task_item){.target = node->id,
-                                          .name = node->name,
-                                          .is_offline = !fleet_is_counted(schedule->fleet, &node->id)});
+            add_if_new(fanout, (struct task_item){.target = node->id,
+                                                  .name = node->name,
+                                                  .is_offline = is_absent(fanout, &node->id)});
     if (fanout->rest_count)
         qsort(fanout->rest, fanout->rest_count, sizeof *fanout->rest, by_start_order);
 }
@@ -141,7 +165,7 @@ static void claim_tasks(struct fanout *fanout, size_t count)
                                        .cause = FRAME_QUEUED,
                                        .start_ms = MAX_OF(schedule->self->wall_ms, fanout->key.due_ms)};
         pending.key.target = fanout->rest[i].target;
-        if (fanout->rest[i].is_offline && !fanout->rest[0].is_offline)
+        if (fanout->rest[i].is_offline)
             return;
         if (remote_dispatch_place(schedule, fanout->job, &pending))
             continue;
@@ -169,16 +193,21 @@ static struct reason explain_counts(const struct fanout *fanout)
                                                                          : "tasks");
 }
 
-static void end_fanout(struct fanout *fanout, enum ledger_status status, const char *note)
+static void write_result(struct fanout *fanout, enum ledger_status status, const char *reason)
 {
-    struct reason reason = explain_counts(fanout);
-    reason_append(&reason, note);
     const struct ledger_result result = {.status = status,
-                                         .reason = reason.packed,
+                                         .reason = reason,
                                          .started_ms = fanout->rollout.started_ms,
                                          .ended_ms = fanout->rollout.claimed_ms};
     schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),
                            open_of(fanout->job, &fanout->key), &result);
+}
+
+static void end_fanout(struct fanout *fanout, enum ledger_status status, const char *note)
+{
+    struct reason reason = explain_counts(fanout);
+    reason_append(&reason, note);
+    write_result(fanout, status, reason.packed);
 }
 
 // Returns the status of the fan-out run as a whole, derived from those of its tasks. `unrun` is the status to
@@ -187,18 +216,20 @@ static enum ledger_status status_of(const struct fanout *fanout, enum ledger_sta
 {
     const struct run_outcome run = final_state(fanout, unrun);
     // A rollout that was stopped has a failed result already, and outcomes never fall.
-    if (run.status != LEDGER_OK &&
-        (run.failed_count || attempts_last_ended(attempts_find(&fanout->job->attempts, &fanout->key))))
+    if (run.status != LEDGER_OK && (run.failed_count || rollout_last_stop(row_of(fanout))))
         return LEDGER_FAILED;
     return run.count ? run.status : unrun;
 }
 
-static void stop_rollout(struct fanout *fanout)
+static void stop_rollout(struct fanout *fanout, const char *cause)
 {
     uint32_t attempt = open_of(fanout->job, &fanout->key)->number;
     bool can_resume = attempt < LIMIT_ATTEMPT_MAX;
-    const struct reason note = reason_make(REASON_ROLLOUT_STOPPED, fanout->job->name);
-    end_fanout(fanout, LEDGER_FAILED, can_resume ? note.packed : REASON_CONST(ROLLOUT_STOPPED_TOO_OFTEN));
+    struct reason note = {0};
+    reason_append(&note, cause);
+    reason_append(&note, can_resume ? reason_make(REASON_ROLLOUT_STOPPED, fanout->job->name).packed
+                                    : REASON_CONST(ROLLOUT_STOPPED_TOO_OFTEN));
+    end_fanout(fanout, LEDGER_FAILED, note.packed);
     if (can_resume)
         claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
 }
@@ -220,60 +251,154 @@ static void cancel_tasks(struct fanout *fanout)
     }
 }
 
-static bool is_other_begun(const struct fanout *fanout)
+static int64_t claimed_ms(const struct attempts_row *due)
+{
+    return due->attempt_count ? due->attempts[0].claimed_ms : 0;
+}
+
+// Returns true if another run makes an idle rollout obsolete. For a stopped rollout that is any run in
+// progress. For one that waits for offline nodes it is any later run that has begun and covers those nodes.
+static bool is_superseded(const struct fanout *fanout)
 {
     const struct job *job = fanout->job;
-    for (size_t i = 0; i < job->attempts.count; i++) {
+    const struct attempts_row *own = row_of(fanout);
+    const int64_t resumed_ms = jobs_resumed_ms(job);
+    for (size_t i = 0; rollout_is_idle(own, resumed_ms) && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (attempts_find_fanout(due) && !rollout_is_stopped(due, jobs_resumed_ms(job)))
-            return true;
+        if (!rollout_awaits_nodes(own)) {
+            if (attempts_find_fanout(due) && !rollout_is_idle(due, resumed_ms))
+                return true;
+        } else if (node_id_is_zero(&due->key.target) && claimed_ms(due) > claimed_ms(own) &&
+                   (attempts_find_fanout(due) || attempts_last_ended(due))) {
+            bool covers = true;
+            for (size_t k = 0; k < fanout->rest_count; k++)
+                covers &= placement_allows(fanout->schedule->jobs, &due->key, &fanout->rest[k].target);
+            if (covers)
+                return true;
+        }
     }
     return false;
 }
 
-// Returns the reason why the fan-out run may start no more tasks, or NULL if it may continue. One such reason
-// is age, because the runner rejects due times that are more than a day old.
-static const char *find_stop_reason(const struct fanout *fanout, bool is_stopped,
-                                    enum ledger_status *ret_status)
+// Returns the wall time after which the run may start no more tasks, because the runner would reject them.
+// Any run has 23 h. A rollout lasts until its event expires, 23 h beyond its run request or until its
+// trigger's next due time.
+static int64_t deadline_ms(const struct fanout *fanout)
+{
+    const struct self *self = fanout->schedule->self;
+    const struct job *job = fanout->job;
+    const struct attempts_key *key = &fanout->key;
+    const bool has_time = hash_is_zero(&key->cause);
+    const int64_t begun_ms = fanout->rollout.started_ms            ? fanout->rollout.started_ms
+                             : attempts_last_ended(row_of(fanout)) ? claimed_ms(row_of(fanout))
+                                                                   : self->wall_ms;
+    int64_t until_ms = (has_time ? key->due_ms : begun_ms) + DEFINITION_WAIT_LIMIT_MS_MAX, next_ms;
+    if (fanout->parts.kind != SPREAD_ROLLING || !fanout->version)
+        return fanout->rollout.started_ms ? until_ms : INT64_MAX;
+    const struct table_run_request *request =
+        key->trigger == OCCURRENCE_RUN_REQUEST
+            ? table_find_run_request(&self->table, &(struct record_id){key->cause})
+            : NULL;
+    const struct event_set_item *event = event_set_find(&self->events, &key->cause);
+    if (event)
+        return event->expires_ms;
+    if (request)
+        return request->body.not_after_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (attempts_is_event(key) && fanout->version->triggers[key->trigger].kind == DEFINITION_EVENT)
+        return MIN_OF(until_ms, self->wall_ms - 1); // the event has expired
+    if (has_time && key->trigger < job->trigger_count && run_version_is_of_schedule(job, key) &&
+        job->triggers[key->trigger].compiled) {
+        if (!due_next(job->triggers[key->trigger].compiled, key->due_ms, &next_ms))
+            next_ms = INT64_MAX;
+        until_ms = MAX_OF(until_ms, MIN_OF(next_ms, key->due_ms + LIMIT_ROLLOUT_MS_MAX));
+    }
+    return MIN_OF(until_ms, start_time_deadline_ms(fanout->schedule->jobs, job, key));
+}
+
+// Returns the reason why the fan-out run may start no more tasks, or an empty one if it may continue.
+static struct reason find_stop_reason(const struct fanout *fanout)
 {
     const struct schedule *schedule = fanout->schedule;
-    const struct job *job = fanout->job;
-    bool has_time = fanout->key.due_ms && hash_is_zero(&fanout->key.cause);
-    int64_t since_ms = has_time ? fanout->key.due_ms : fanout->rollout.started_ms;
-    *ret_status = LEDGER_SKIPPED;
-    if (!job->spec.fanout_kind || (fanout->key.trigger != OCCURRENCE_RUN_REQUEST &&
-                                   fanout->key.schedule_version != job->spec.schedule_version))
-        return REASON_CONST(FANOUT_SCHEDULE_CHANGED);
-    if (is_stopped && is_other_begun(fanout))
-        return REASON_CONST(FANOUT_SUPERSEDED);
-    *ret_status = LEDGER_MISSED;
+    if (!fanout->version)
+        return reason_make(REASON_VERSION_UNUSABLE);
+    if (is_superseded(fanout))
+        return reason_make(REASON_FANOUT_SUPERSEDED);
     if (fanout->count - fanout->rest_count >= SPREAD_COUNT_MAX)
-        return REASON_CONST(FANOUT_TOO_MANY_NODES);
-    if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, job, &fanout->key))
-        return REASON_CONST(FANOUT_TOTAL_LIMIT);
-    if (fanout->rollout.started_ms && schedule->self->wall_ms > since_ms + DEFINITION_WAIT_LIMIT_MS_MAX)
-        return REASON_CONST(FANOUT_TOO_LONG);
-    return NULL;
+        return reason_make(REASON_FANOUT_TOO_MANY_NODES);
+    if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, fanout->job, &fanout->key))
+        return reason_make(REASON_FANOUT_TOTAL_LIMIT);
+    if (schedule->self->wall_ms > deadline_ms(fanout))
+        return reason_make(REASON_FANOUT_TOO_LONG, deadline_ms(fanout));
+    return (struct reason){0};
 }
 
-static void advance_rollout(struct fanout *fanout, const struct attempts_row *due)
+// Checks the nodes that have finished their task. An offline one counts as a failure, since the task may have
+// broken it. Returns false if the rollout was stopped for that, or must wait for a suspect node to answer.
+static bool check_finished_nodes(struct fanout *fanout)
+{
+    const struct fleet *fleet = fanout->schedule->fleet;
+    const struct attempt_table *table = &fanout->job->attempts;
+    struct rollout rollout = fanout->rollout;
+    bool is_certain = true;
+    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &fanout->key, task));) {
+        const struct node_id *node = &task->key.target;
+        if (!rollout_is_watched(row_of(fanout), task) || fleet_is_expelled(fleet, node) ||
+            node_id_equal(node, &fanout->schedule->self->id))
+            continue;
+        if (!fleet_is_offline(fleet, node)) {
+            is_certain &= fleet_state_of(fleet, node) == FLEET_ALIVE;
+            continue;
+        }
+        rollout.fresh_count++;
+        if (rollout_is_canary(table, task, fanout->parts.canary_count) ||
+            rollout_must_stop(&rollout, &fanout->parts, fanout->count)) {
+            stop_rollout(fanout, reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fleet, node)).packed);
+            return false;
+        }
+    }
+    return is_certain;
+}
+
+// Gives a rollout whose remaining nodes are all offline a result for now, and claims the attempt under which
+// it continues when they return.
+static void await_nodes(struct fanout *fanout)
+{
+    const struct run_outcome *tasks = &fanout->rollout.tasks;
+    const uint32_t attempt = open_of(fanout->job, &fanout->key)->number;
+    const struct reason reason =
+        reason_make(REASON_ROLLOUT_AWAITS_NODES, tasks->ok_count, fanout->count, fanout->rest[0].name,
+                    fanout->rest_count - 1, deadline_ms(fanout));
+    if (attempt == LIMIT_ATTEMPT_MAX) {
+        end_fanout(fanout, status_of(fanout, LEDGER_MISSED), REASON_CONST(ROLLOUT_STOPPED_TOO_OFTEN));
+        return;
+    }
+    write_result(fanout, status_of(fanout, LEDGER_MISSED), reason.packed);
+    claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
+}
+
+static void advance_rollout(struct fanout *fanout)
 {
     const struct rollout *rollout = &fanout->rollout;
-    const struct attempt *stopped = attempts_last_ended(due);
+    const struct attempt *ended = attempts_last_ended(row_of(fanout));
     int64_t wall_ms = fanout->schedule->self->wall_ms;
     int64_t next_ms = rollout->ended_ms ? rollout->ended_ms + (int64_t)fanout->parts.wait_ms : 0;
-    if (rollout_must_stop(rollout, &fanout->parts, fanout->count))
-        stop_rollout(fanout);
-    else if ((!fanout->parts.wait_ms || wall_ms >= next_ms) && (!stopped || wall_ms > stopped->ended_ms))
+    if (rollout_must_stop(rollout, &fanout->parts, fanout->count)) {
+        stop_rollout(fanout, "");
+        return;
+    }
+    if ((fanout->parts.wait_ms && wall_ms < next_ms) || (ended && wall_ms <= ended->ended_ms) ||
+        !check_finished_nodes(fanout))
+        return;
+    if (!fanout->rest[0].is_offline)
         claim_tasks(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
+    else if (!ended || !ended->awaits_nodes || rollout->claimed_ms > ended->ended_ms)
+        await_nodes(fanout);
 }
 
-static void step_fanout(struct fanout *fanout, const struct attempts_row *due, bool is_cancelled)
+static void step_fanout(struct fanout *fanout, bool is_cancelled)
 {
-    bool is_stopped = rollout_is_stopped(due, jobs_resumed_ms(fanout->job));
-    enum ledger_status unrun;
-    const char *why = find_stop_reason(fanout, is_stopped, &unrun);
-    bool has_more = fanout->rest_count && !why && !is_cancelled;
+    const struct reason why = find_stop_reason(fanout);
+    bool has_more = fanout->rest_count && !why.packed[0] && !is_cancelled;
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
     else if (fanout->rollout.tasks.open_count)
@@ -281,22 +406,40 @@ static void step_fanout(struct fanout *fanout, const struct attempts_row *due, b
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
     else if (!has_more)
-        end_fanout(fanout, status_of(fanout, unrun), fanout->rest_count ? why : "");
-    else if (!is_stopped && !fanout->job->suspension)
-        advance_rollout(fanout, due);
+        end_fanout(fanout, status_of(fanout, LEDGER_MISSED),
+                   fanout->rest_count || !fanout->count ? why.packed : "");
+    else if (!rollout_is_stopped(row_of(fanout), jobs_resumed_ms(fanout->job)) && !fanout->job->suspension)
+        advance_rollout(fanout);
 }
 
-// Returns true if the run has tasks but none matches the job's current fan-out settings.
-static bool is_reshaped(const struct fanout *fanout)
+// Writes the run's claim again if it should name another version of the job, because the tasks follow that
+// claim. A run without tasks may have been claimed just before an edit. An idle rollout that has succeeded
+// nowhere takes the current version, so that an operator can fix the command and resume.
+static void choose_version(struct fanout *fanout)
 {
-    const struct attempts_row *task = NULL;
-    bool has_tasks = false;
-    while ((task = attempts_next_task(&fanout->job->attempts, &fanout->key, task))) {
-        if (fanout->parts.kind && spread_task_of(&task->key.target).count == fanout->parts.count)
-            return false;
-        has_tasks = true;
-    }
-    return has_tasks;
+    struct job *job = fanout->job;
+    const struct run_outcome *tasks = &fanout->rollout.tasks;
+    const struct attempt *open = open_of(job, &fanout->key);
+    if (tasks->ok_count || tasks->open_count || hash_equal(&open->definition, &job->spec.definition_id))
+        return;
+    struct ledger_claim claim = schedule_claim_of(fanout->schedule, job, &fanout->key, open->number);
+    if (attempts_last_ended(row_of(fanout)) && job->spec.fanout_kind == SPREAD_ROLLING &&
+        run_version_is_of_schedule(job, &fanout->key))
+        claim.definition = job->spec.definition_id;
+    claim.at_ms = MAX_OF(claim.at_ms, open->definition_ms + 1);
+    if (!hash_equal(&claim.definition, &open->definition) && run_id_equal(&claim.run, &open->run))
+        schedule_write_claim(fanout->schedule, job, &claim);
+}
+
+// Returns how the run is split into tasks. A run that cannot continue still counts its remaining tasks.
+static struct spread parts_of(const struct fanout *fanout, const struct definition *current)
+{
+    const struct attempts_row *task = attempts_next_task(&fanout->job->attempts, &fanout->key, NULL);
+    const uint32_t count = task ? spread_task_of(&task->key.target).count : 0;
+    if (fanout->version && fanout->version->fanout.kind != SPREAD_ROLLING)
+        return fanout->version->fanout;
+    return !count && current->fanout.kind == SPREAD_ROLLING ? current->fanout
+                                                            : (struct spread){.count = count};
 }
 
 // Returns true if the run was started as a rolling run, with one task per node, but the job has since been
@@ -309,28 +452,27 @@ static bool was_rolling(const struct fanout *fanout)
 
 static void advance(struct schedule *schedule, struct job *job, struct attempts_key key)
 {
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct attempts_row *due = attempts_find(&job->attempts, &key);
-    struct fanout fanout = {.schedule = schedule,
-                            .job = job,
-                            .key = key,
-                            .parts = definition->fanout,
-                            .rollout = rollout_of(&job->attempts, definition, due)};
-    bool is_cancelled =
-        open_of(job, &key)->is_cancelled ||
-        (fanout.rollout.started_ms && recovery_is_cancelled(schedule, job, due, fanout.rollout.started_ms));
+    const struct definition *current = jobs_definition(schedule->jobs, job);
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    struct fanout fanout = {.schedule = schedule, .job = job, .key = key};
+    fanout.rollout = rollout_of(&job->attempts, current, row_of(&fanout));
+    choose_version(&fanout);
+    if (run_version_init(&version, schedule->jobs, job, &key, 1) && version.definition->fanout.kind)
+        fanout.version = version.definition;
+    fanout.parts = parts_of(&fanout, current);
+    bool is_cancelled = open_of(job, &key)->is_cancelled ||
+                        (fanout.rollout.started_ms &&
+                         recovery_is_cancelled(schedule, job, row_of(&fanout), fanout.rollout.started_ms));
     if (is_cancelled)
         cancel_tasks(&fanout);
-    if (is_reshaped(&fanout)) // the fan-out settings changed, so start no further tasks
-        fanout.parts = (struct spread){0};
     if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING)
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))
-        end_fanout(&fanout, fanout.rollout.tasks.failed_count ? LEDGER_FAILED : LEDGER_SKIPPED,
-                   REASON_CONST(ROLLOUT_REMOVED));
+        write_result(&fanout, fanout.rollout.tasks.failed_count ? LEDGER_FAILED : LEDGER_MISSED,
+                     REASON_CONST(VERSION_UNUSABLE));
     else
-        step_fanout(&fanout, attempts_find(&job->attempts, &key), is_cancelled);
+        step_fanout(&fanout, is_cancelled);
     free(fanout.rest);
 }
 
@@ -354,7 +496,8 @@ void fanout_advance(struct schedule *schedule, struct job *job)
 
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
-    const struct ledger_result result = {.status = LEDGER_SKIPPED, .reason = reason};
+    const struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
+                                         .reason = job->row ? REASON_CONST(VERSION_UNUSABLE) : reason};
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (attempts_find_fanout(due))

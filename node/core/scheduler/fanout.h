@@ -7,6 +7,8 @@
 // the result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use
 // that result.
 //
+// All tasks follow one version of the job (job/run_version.h).
+//
 // A new owner that finds tasks claims the fan-out run again and continues it, however late.
 #ifndef NODE_CORE_SCHEDULER_FANOUT_H
 #define NODE_CORE_SCHEDULER_FANOUT_H
@@ -28,7 +30,8 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void fanout_advance(struct schedule *schedule, struct job *job);
-// Records all of the job's fan-out runs that are in progress as skipped.
+// Records all of the job's fan-out runs that are in progress as skipped with `reason` if the job was deleted,
+// and as missed if it was edited.
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason);
 
 #endif

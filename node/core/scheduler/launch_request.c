@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/run_version.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/exit_policy.h"
@@ -16,7 +17,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
-#include "node/core/job/run_version.h"
 
 void launch_send_definition(struct schedule *schedule, struct job *job)
 {

@@ -1,5 +1,6 @@
 #include "node/core/scheduler/remote_dispatch.h"
 
+#include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
@@ -15,7 +16,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
-#include "crdt/job_table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -76,7 +76,8 @@ struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const s
 // Sends the executor the replaced definition that the claim names. The job table does not synchronize those.
 static void send_replaced(struct schedule *schedule, const struct ledger_claim *claim)
 {
-    const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){claim->definition});
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){claim->definition});
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (!record)
         return;
@@ -96,7 +97,8 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (job->spec.has_dependencies && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
-    if (!hash_equal(&item->claim.definition, &job->spec.definition_id) && item->tries <= REMOTE_DISPATCH_TRIES)
+    if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
+        item->tries <= REMOTE_DISPATCH_TRIES)
         send_replaced(schedule, &item->claim);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));

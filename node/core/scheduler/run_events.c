@@ -3,6 +3,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
@@ -26,7 +27,6 @@
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
-#include "node/core/job/run_version.h"
 
 enum {
     RUNS_TICK_MS = 100, // minimum interval between scans of the runs, which may number hundreds
@@ -246,7 +246,9 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     run->is_refused = true;
     struct job *job = jobs_find(schedule->jobs, run->job);
     struct hash definition;
-    bool is_edited = job && job->row && (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &definition) || !hash_equal(&frame->start.definition, &definition));
+    bool is_edited = job && job->row &&
+                     (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &definition) ||
+                      !hash_equal(&frame->start.definition, &definition));
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
     // while the frame was in transit. In those cases send START again if the run may still start.

@@ -1,5 +1,6 @@
 #include "node/core/scheduler/schedule.h"
 
+#include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout_state.h"
@@ -8,6 +9,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
@@ -21,12 +23,11 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/retry_backoff.h"
+#include "node/ledger/rollout_batches.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
-#include "node/core/job/run_version.h"
-#include "node/ledger/retry_backoff.h"
-#include "crdt/hlc_stamp.h"
 
 bool schedule_run_due(struct schedule *schedule)
 {
@@ -185,14 +186,18 @@ static void close_late(struct schedule *schedule, struct job *job, const struct 
 
 // Returns true if the attempt is a retry that the job's current definition no longer asks for. A task that a
 // resumed rollout repeats is not a retry.
-static bool is_unwanted_retry(const struct schedule *schedule, const struct job *job, const struct jobs_pending *pending)
+static bool is_unwanted_retry(const struct schedule *schedule, const struct job *job,
+                              const struct jobs_pending *pending)
 {
     if (pending->attempt == 1 || job->ownership.is_executor || jobs_is_fanout(job, &pending->key.target))
         return false;
     const struct attempts_key parent_key = attempts_parent_of(&pending->key);
     const struct attempts_row *due = attempts_find(&job->attempts, &pending->key),
-        *parent = jobs_is_task(job, &pending->key.target) ? attempts_find(&job->attempts, &parent_key) : NULL;
-    const struct attempt *failed = due ? attempts_last_ended(due) : NULL, *stop = parent ? attempts_last_ended(parent) : NULL;
+                              *parent = jobs_is_task(job, &pending->key.target)
+                                            ? attempts_find(&job->attempts, &parent_key)
+                                            : NULL;
+    const struct attempt *failed = due ? attempts_last_ended(due) : NULL,
+                         *stop = parent ? rollout_last_stop(parent) : NULL;
     return failed && ledger_status_is(failed->status, LEDGER_IS_COMMAND_FAILURE) &&
            !(stop && stop->ended_ms >= failed->ended_ms) &&
            !retry_is_wanted(jobs_definition(schedule->jobs, job), failed->number, failed->status, INT64_MAX);
@@ -202,7 +207,8 @@ static bool is_unwanted_retry(const struct schedule *schedule, const struct job 
 // was claimed ahead for a due time that the edit has removed.
 static void close_edited(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    if (pending->key.due_ms > stamp_wall_ms(job->spec.since) && !run_version_is_of_schedule(job, &pending->key))
+    if (pending->key.due_ms > stamp_wall_ms(job->spec.since) &&
+        !run_version_is_of_schedule(job, &pending->key))
         schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     else
         schedule_close(schedule, job, &pending->key, LEDGER_MISSED, REASON_CONST(VERSION_UNUSABLE));
@@ -272,7 +278,8 @@ static bool admit(struct schedule *schedule, struct job *job, struct jobs_pendin
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
     if (!job->ownership.is_executor && node_id_is_zero(&pending->key.target) &&
-        run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) && version.definition->fanout.kind) {
+        run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) &&
+        version.definition->fanout.kind) {
         fanout_begin(job, &pending->key);
         return false;
     }

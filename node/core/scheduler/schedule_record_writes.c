@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/run_version.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
@@ -11,7 +12,6 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/core/job/run_version.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct attempts_key *key, uint32_t attempt)

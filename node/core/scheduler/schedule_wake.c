@@ -8,6 +8,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
@@ -16,7 +17,6 @@
 #include "node/ledger/rollout_batches.h"
 #include "proto/base/timer_heap.h"
 #include "proto/record/definition.h"
-#include "node/core/job/run_version.h"
 
 bool schedule_can_run(const struct schedule *schedule, const struct job *job)
 {
@@ -55,13 +55,13 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
 }
 
 // Returns true if an attempt for the due time is running on another node, or was split into tasks that are
-// still in progress. A rolling run that was stopped is not in progress.
+// still in progress. A rolling run that was stopped or waits for offline nodes is not in progress.
 static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
                                 const struct attempts_row *due)
 {
     const struct attempt *open = attempts_open_attempt(due);
     if (attempts_find_fanout(due))
-        return !rollout_is_stopped(due, jobs_resumed_ms(job));
+        return !rollout_is_idle(due, jobs_resumed_ms(job));
     if (!open || !job->ownership.epoch.number ||
         ledger_epoch_compare(&open->running, &job->ownership.epoch) != 0 ||
         jobs_is_task(job, &due->key.target))

@@ -167,11 +167,24 @@ static void close_blocked(struct schedule *schedule, struct job *job, uint16_t t
     }
 }
 
+// Keeps the runs of unexpired events in memory, so that those events do not fire the trigger again.
+static void keep_runs(const struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
+        struct attempts_row *due = &job->attempts.items[i];
+        const struct event_set_item *event =
+            due->needed_ms ? NULL : event_set_find(&schedule->self->events, &due->key.cause);
+        if (event)
+            due->needed_ms = event->expires_ms;
+    }
+}
+
 void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     CLEANUP(matches_deinit) struct matches found = {0};
     struct trigger_state *state = &job->triggers[trigger];
     schedule->sources->custom_events.checked_ms = schedule->self->now_ms;
+    keep_runs(schedule, job);
     close_blocked(schedule, job, trigger);
     if (dropped_leave_to_owner(schedule, job, trigger))
         return;

@@ -16,6 +16,16 @@ static int64_t max_delay_ms(const struct definition *definition)
     return (int64_t)definition->jitter_ms + (catches_up ? (int64_t)definition->catch_up_spread_ms : 0);
 }
 
+// Returns how long a rollout may wait for this node: until the trigger's next due time.
+static int64_t rollout_ms(const struct check *check, const struct due *due)
+{
+    int64_t due_ms = check->start->due_ms, next_ms;
+    if (check->definition.fanout.kind != SPREAD_ROLLING)
+        return 0;
+    return due_next(due, due_ms, &next_ms) ? MIN_OF(next_ms - due_ms, LIMIT_ROLLOUT_MS_MAX)
+                                           : LIMIT_ROLLOUT_MS_MAX;
+}
+
 // Returns how long after its due time the run may start. If the trigger has an expiry, only retries may start
 // after it.
 static int64_t window_ms(const struct check *check, const struct due *due)
@@ -26,7 +36,7 @@ static int64_t window_ms(const struct check *check, const struct due *due)
         return (int64_t)source->expires_ms + (check->start->attempt > 1 ? check_waiting_ms(check) : 0);
     int64_t window_ms =
         MAX_OF(definition_catch_up_ms(definition, due_period_ms(due, check->start->due_ms)), 60 * 1000);
-    return window_ms + max_delay_ms(definition) + check_waiting_ms(check);
+    return MAX_OF(window_ms, rollout_ms(check, due)) + max_delay_ms(definition) + check_waiting_ms(check);
 }
 
 uint64_t check_period_ns(const struct definition_trigger *trigger)

@@ -3,10 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope_match.h"
-#include "node/runner/exec/environment.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
+#include "node/runner/exec/environment.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
 
@@ -72,7 +72,8 @@ static int rule_fresh(struct check *check)
 // process sends the current definition before such a frame.
 static bool is_listed(struct check *check, const struct rollback_entry *latest)
 {
-    return definition_cache_decode(&check->context->verified->definitions, &latest->definition.by.id, &check->arena, &check->current) &&
+    return definition_cache_decode(&check->context->verified->definitions, &latest->definition.by.id,
+                                   &check->arena, &check->current) &&
            check->current.incarnation == check->definition.incarnation &&
            definition_lets_finish(&check->current, &check->start->definition, 0, check->context->wall_ms);
 }
@@ -202,7 +203,8 @@ static int64_t signed_due_ms(const struct check *check)
         return stamp_wall_ms(check->request->request.stamp);
     if (check->event)
         return check->event->is_from_node ? INT64_MAX : stamp_wall_ms(check->event->event.stamp);
-    bool has_calendar = hash_is_zero(&start->cause_record) && due_has_calendar(&check->definition.triggers[start->trigger]);
+    bool has_calendar =
+        hash_is_zero(&start->cause_record) && due_has_calendar(&check->definition.triggers[start->trigger]);
     return has_calendar ? start->due_ms + start->zone_shift_ms : INT64_MAX;
 }
 
@@ -210,7 +212,8 @@ static int rule_due(struct check *check)
 {
     int outcome = check_due(check);
     if (!outcome && check->is_replaced &&
-        !definition_lets_finish(&check->current, &check->start->definition, signed_due_ms(check), check->context->wall_ms))
+        !definition_lets_finish(&check->current, &check->start->definition, signed_due_ms(check),
+                                check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
     return outcome;
 }

@@ -6,7 +6,8 @@
 //      and this build supports every feature that it needs
 //    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
 //    3 the start targets this node and names a task that the definition has (proto/record/spread_settings.h)
-//    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was requested,
+//    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was
+//    requested,
 //      and under a replaced definition, that happened before the edit
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
@@ -74,7 +75,7 @@ struct check {
     struct definition definition;
     bool is_replaced;          // the job has been edited since `definition`
     struct definition current; // the job's current definition, if `is_replaced`
-    struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes
+    struct hash job_hash;      // hash of the job's name and incarnation, used to count its running processes
     struct ledger_occurrence occurrence;
     struct run_id run; // run id, or zero if the definition is unknown
     struct replay_guard_key key;

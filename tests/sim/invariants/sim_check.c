@@ -296,7 +296,8 @@ static const char *text_of(int64_t wall_ms, char out[32])
 }
 
 // Returns why the core must not start this definition, given what it knows, or NULL if it may.
-static const char *refusal_reason(const struct sim_node *node, const struct sim_version *version, const struct frame_start *start)
+static const char *refusal_reason(const struct sim_node *node, const struct sim_version *version,
+                                  const struct frame_start *start)
 {
     const struct core *core = node->core;
     const struct table_job *row = jobs_row(&core->jobs, version->job);

@@ -1,10 +1,10 @@
 #include "tests/sim/world/sim_job.h"
 
+#include "crdt/hlc_stamp.h"
+#include "proto/local/runner_frame.h"
 #include "tests/sim/world/sim.h"
 #include "tests/unit/support/support_records.h"
 #include "tests/unit/support/support_trust.h"
-#include "proto/local/runner_frame.h"
-#include "crdt/hlc_stamp.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -92,8 +92,10 @@ const struct sim_version *sim_jobs_version_of(const struct sim *sim, const struc
 
 bool sim_jobs_may_finish(const struct sim *sim, const struct frame_start *start)
 {
-    const struct sim_signed *item = FIND_BY(sim->jobs->signed_, sim->jobs->signed_count, id, &start->definition);
-    return item && item->until_ms && (!hash_is_zero(&start->cause_record) || start->due_ms + start->zone_shift_ms <= item->until_ms);
+    const struct sim_signed *item =
+        FIND_BY(sim->jobs->signed_, sim->jobs->signed_count, id, &start->definition);
+    return item && item->until_ms &&
+           (!hash_is_zero(&start->cause_record) || start->due_ms + start->zone_shift_ms <= item->until_ms);
 }
 
 bool sim_jobs_was_due(const struct sim *sim, const struct hash *definition, int64_t due_ms)

@@ -81,8 +81,8 @@ struct sim_version { // the oracle's view of one version of a job's schedule
 
 struct sim_signed { // a signed definition
     struct hash id;
-    size_t version; // index of its schedule version
-    size_t name;    // index of its job
+    size_t version;   // index of its schedule version
+    size_t name;      // index of its job
     int64_t until_ms; // when an edit replaced it, or 0
 };
 
@@ -90,7 +90,7 @@ struct sim_name { // the latest signed state of a job
     struct sim_job job;
     char full[NAME_JOB_SIZE]; // "main/NAME"
     uint64_t incarnation, version, schedule_version, since;
-    struct hash definition; // id of the latest signed definition
+    struct hash definition;                                        // id of the latest signed definition
     struct definition_replaced replaced[LIMIT_REPLACED_COUNT_MAX]; // as listed in that definition
     size_t replaced_count;
     struct hash schedule;
@@ -131,8 +131,8 @@ struct sim_name *sim_jobs_find(const struct sim *sim, const char *name);
 bool sim_jobs_is_due(const struct sim *sim, const struct hash *definition, int64_t due_ms);
 // Like sim_jobs_is_due, but also accepts times before the schedule was created.
 bool sim_jobs_was_due(const struct sim *sim, const struct hash *definition, int64_t due_ms);
-// Oracle: returns whether a start may use the definition after an edit, because it was due before the edit. The
-// time of a run request or event is not checked.
+// Oracle: returns whether a start may use the definition after an edit, because it was due before the edit.
+// The time of a run request or event is not checked.
 bool sim_jobs_may_finish(const struct sim *sim, const struct frame_start *start);
 // Oracle: returns whether `due_ms` is in a blackout.
 bool sim_jobs_is_blacked_out(const struct sim_version *version, int64_t due_ms);

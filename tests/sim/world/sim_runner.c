@@ -253,7 +253,8 @@ static struct denial check_definition(const struct sim_runner *runner, const str
     const struct table_job *row =
         table_find_job(&runner->table, definition->namespace_name, definition->name);
     if (!row || !row->active || row->incarnation != definition->incarnation ||
-        !(hash_equal(&row->active->id.hash, &start->definition) || sim_jobs_may_finish(runner->node->sim, start)))
+        !(hash_equal(&row->active->id.hash, &start->definition) ||
+          sim_jobs_may_finish(runner->node->sim, start)))
         return (struct denial){1, "not the definition in force"};
     if (table_job_is_paused(row, sim_node_wall_ms(runner->node)))
         return (struct denial){1, "paused"};
@@ -270,6 +271,10 @@ static struct denial check_definition(const struct sim_runner *runner, const str
 // Returns how long after its due time a run may still start.
 static int64_t lateness_ms(const struct frame_start *start, const struct definition *definition)
 {
+    if (definition->fanout.kind == SPREAD_ROLLING)
+        return (int64_t)(definition->triggers[0].period_ms ? definition->triggers[0].period_ms
+                                                           : LIMIT_ROLLOUT_MS_MAX) +
+               24 * 3600 * 1000;
     if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->fanout.kind)
         return 24 * 3600 * 1000;
     int64_t window_ms = definition_catch_up_ms(definition, INT64_MAX);

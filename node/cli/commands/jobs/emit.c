@@ -116,7 +116,7 @@ int commands_emit(const struct command_line *line)
     RETURN_IF_ERROR(read_name(line, &event));
     RETURN_IF_ERROR(option_duration(line, "expires", &expires_ms));
     if (expires_ms == 0 || expires_ms > LIMIT_EVENT_MS_MAX)
-        return print_usage("--expires %s: must be greater than 0 and at most 24h",
+        return print_usage("--expires %s: must be greater than 0 and at most 30d",
                            command_line_find(line, "expires"));
     RETURN_IF_ERROR(read_data(line, &data));
     event.data = buffer_view(&data);

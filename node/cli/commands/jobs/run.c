@@ -388,7 +388,8 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
 {
     bool rolls = view->row && view->signed_.definition.fanout.kind == SPREAD_ROLLING;
     if (row->task_count)
-        return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
+        return row->ended_ms && !(rolls && (row->status == LEDGER_FAILED ||
+                                            reason_code(row->reason) == REASON_ROLLOUT_AWAITS_NODES));
     return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
                                                            row->status, row->ended_ms));
 }

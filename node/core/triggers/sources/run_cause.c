@@ -26,9 +26,12 @@ enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *so
 
 // Returns the kind of the occurrence's trigger. Of a replaced schedule's runs without a due time, only those
 // of custom events continue (job/run_version.h).
-static enum definition_trigger_kind kind_of(const struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
+static enum definition_trigger_kind kind_of(const struct trigger_sources *sources, const struct job *job,
+                                            const struct attempts_key *key)
 {
-    return key->schedule_version == job->spec.schedule_version ? cause_trigger_kind(sources, job, key->trigger) : DEFINITION_EVENT;
+    return key->schedule_version == job->spec.schedule_version
+               ? cause_trigger_kind(sources, job, key->trigger)
+               : DEFINITION_EVENT;
 }
 
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
