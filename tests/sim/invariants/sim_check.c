@@ -482,7 +482,8 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
     char due[32];
     GROW(check->starts, check->start_count + 1, check->start_capacity);
     struct sim_start *start = &check->starts[check->start_count];
-    *start = (struct sim_start){.occurrence = run->occurrence,
+    *start = (struct sim_start){.definition = run->start.definition,
+                                .occurrence = run->occurrence,
                                 .run = run->id,
                                 .due_ms = occurrence->due_ms,
                                 .is_judged = run->is_judged,

@@ -27,6 +27,7 @@ struct sim_run;
 
 struct sim_start { // a run that was started
     struct hash occurrence;
+    struct hash definition;
     struct run_id run;
     char job[NAME_JOB_SIZE];
     int64_t due_ms;

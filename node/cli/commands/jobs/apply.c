@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/active_runs.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
@@ -24,6 +25,8 @@
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
+enum { ACTIVE_CHECK_MAX = 100 }; // jobs whose unfinished runs are looked up; each takes a query to the fleet
+
 enum step_kind {
     STEP_ADDED,
     STEP_CHANGED,
@@ -40,6 +43,7 @@ struct step { // the planned change to one job
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
     // owned: the record to sign, later replaced by the signed record; empty if the job is unchanged
     struct buffer record;
+    struct active_runs active;
 };
 
 struct work { // hash of an added job's command and schedule, used to detect renames
@@ -411,6 +415,34 @@ static void warn_other_nodes(struct plan *plan)
             warnings_check_remote(&warnings, &plan->session, &plan->steps[i].wanted->definition);
 }
 
+// Returns true if the step changes, removes or replaces a job that may have runs.
+static bool may_have_runs(const struct step *step)
+{
+    return step->kind == STEP_ADDED ? step->wanted->definition.incarnation > 1 : step->kind != STEP_UNCHANGED;
+}
+
+// Looks up the unfinished runs of the jobs that the plan affects. Returns how many jobs were left out.
+static size_t fetch_active(struct plan *plan)
+{
+    size_t count = 0;
+    for (struct step *step = plan->steps; step < plan->steps + plan->count; step++)
+        if (may_have_runs(step) && count++ < ACTIVE_CHECK_MAX)
+            step->active = active_runs_fetch(&plan->session.client, step->job);
+    return count - MIN_OF(count, (size_t)ACTIVE_CHECK_MAX);
+}
+
+static void notice_active(const struct plan *plan, size_t unchecked_count)
+{
+    for (const struct step *step = plan->steps; step < plan->steps + plan->count; step++)
+        active_runs_notice(&step->active, step->job,
+                           step->kind == STEP_ADDED    ? ACTIVE_RUNS_RECREATED
+                           : step->kind == STEP_PRUNED ? ACTIVE_RUNS_REMOVED
+                                                       : ACTIVE_RUNS_EDITED);
+    if (unchecked_count)
+        print_notice("%zu jobs were not checked for unfinished runs; `katydid queue` lists what is running",
+                     unchecked_count);
+}
+
 static int execute_plan(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
@@ -419,10 +451,12 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
         return print_failure("%zu job%s would be deleted; add --yes to confirm, or --dry-run to preview",
                              plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
     }
+    const size_t unchecked_count = is_dry || plan->session.is_printing ? 0 : fetch_active(plan);
     int status = is_dry ? COMMAND_DONE : put_plan(plan);
     if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
     print_plan(line, plan, is_dry ? "--dry-run" : "");
+    notice_active(plan, unchecked_count);
     warn_never_due(plan);
     if (!is_dry)
         warn_other_nodes(plan);

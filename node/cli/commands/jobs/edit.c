@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "crdt/scope_match.h"
+#include "node/cli/client/active_runs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
@@ -140,10 +141,12 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);
+    active_runs_notice(&active, editing->view->job, ACTIVE_RUNS_EDITED);
     warn_preflight(editing, definition);
     return COMMAND_DONE;
 }

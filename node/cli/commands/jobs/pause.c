@@ -3,6 +3,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/client/active_runs.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/options/option.h"
@@ -114,5 +115,8 @@ int commands_rm(const struct command_line *line)
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
     struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
-    return put_and_print(line, &session, "removed", id);
+    const struct active_runs active = active_runs_fetch(&session.client, session.view.job);
+    RETURN_IF_ERROR(put_and_print(line, &session, "removed", id));
+    active_runs_notice(&active, session.view.job, ACTIVE_RUNS_REMOVED);
+    return COMMAND_DONE;
 }

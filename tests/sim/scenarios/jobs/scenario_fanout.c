@@ -157,7 +157,7 @@ static void cancel_ends_all_tasks(void **state)
 }
 
 // Regression for seed 116.
-static void retry_dropped_by_new_schedule_blocks_no_fanout(void **state)
+static void tasks_are_retried_after_the_schedule_is_replaced(void **state)
 {
     (void)state;
     struct sim *sim = begin(2, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 2},
@@ -167,7 +167,8 @@ static void retry_dropped_by_new_schedule_blocks_no_fanout(void **state)
     struct sim_job later = sim_jobs_find(sim, "work")->job;
     later.at_ms += (int64_t)HOURS(1);
     scenario_define(sim->nodes[0], &later);
-    scenario_until(sim, "2026-09-22 10:01:30");
+    scenario_until(sim, "2026-09-22 10:01:50");
+    assert_int_equal(scenario_starts(sim, "work"), 4);
     assert_fanout(sim, LEDGER_FAILED, "2 of 2 shards failed");
     scenario_end(sim);
 }
@@ -238,7 +239,8 @@ static void rollout_survives_owner_restart_at_any_time(void **state)
 static void rollout_survives_owner_death(void **state)
 {
     (void)state;
-    struct sim *sim = begin(4, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .wait_ms = 60000}});
+    struct sim *sim =
+        begin(4, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .wait_ms = 60000, .failed_percent = 25}});
     struct sim_node *owner = scenario_owner(sim, "work");
     assert_true(owner->index < 3);
     scenario_until(sim, "2026-09-22 10:01:20");
@@ -374,7 +376,8 @@ static void offline_node_comes_last_and_is_not_the_canary(void **state)
     assert_int_equal(starts_on(sim, 1), 1);
     scenario_until(sim, "2026-09-22 10:03:00");
     assert_int_equal(starts_on(sim, 2), 1);
-    assert_fanout(sim, LEDGER_MISSED, "1 of 3 nodes did not finish");
+    assert_fanout(sim, LEDGER_MISSED,
+                  "2 of 3 nodes ok; waiting for n1 to come online until 2026-10-22T10:01:00.000Z");
     scenario_end(sim);
 }
 
@@ -404,7 +407,7 @@ int main(void)
         cmocka_unit_test(job_is_busy_while_tasks_run),
         cmocka_unit_test(run_on_n_nodes_reports_shortfall),
         cmocka_unit_test(cancel_ends_all_tasks),
-        cmocka_unit_test(retry_dropped_by_new_schedule_blocks_no_fanout),
+        cmocka_unit_test(tasks_are_retried_after_the_schedule_is_replaced),
         cmocka_unit_test(restored_node_runs_its_task),
         cmocka_unit_test(rollout_runs_canary_and_then_batches),
         cmocka_unit_test(rollout_survives_owner_restart_at_any_time),

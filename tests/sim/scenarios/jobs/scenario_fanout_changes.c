@@ -75,7 +75,7 @@ static void edit_during_rollout(enum definition_spread how, struct spread parts,
         spread(sim, how, parts);
         scenario_until(sim, "2026-09-22 10:02:30");
         assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), start_count);
-        assert_first(sim, LEDGER_SKIPPED, NULL);
+        assert_first(sim, LEDGER_MISSED, NULL);
         scenario_end(sim);
     }
 }
@@ -126,7 +126,7 @@ static void started_run_keeps_its_shard_count(void **state)
         spread(sim, DEFINITION_SPREAD_ONE, (struct spread){.kind = SPREAD_SHARDS, .count = 3});
         sim_run(sim, MINUTES(1));
         assert_int_equal(scenario_starts(sim, "work"), 2);
-        assert_first(sim, LEDGER_OK, "2 of 2 tasks ok");
+        assert_first(sim, LEDGER_OK, "2 of 2 shards ok");
         scenario_end(sim);
     }
 }
