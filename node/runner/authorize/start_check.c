@@ -72,9 +72,9 @@ static int rule_fresh(struct check *check)
 // process sends the current definition before such a frame.
 static bool is_listed(struct check *check, const struct rollback_entry *latest)
 {
-    return definition_cache_decode(&check->context->verified->definitions, &latest->definition.by.id,
-                                   &check->arena, &check->current) &&
-           check->current.incarnation == check->definition.incarnation &&
+    check->current_entry = definition_cache_decode(&check->context->verified->definitions,
+                                                   &latest->definition.by.id, &check->arena, &check->current);
+    return check->current_entry && check->current.incarnation == check->definition.incarnation &&
            definition_lets_finish(&check->current, &check->start->definition, 0, check->context->wall_ms);
 }
 
@@ -90,8 +90,7 @@ static int rule_definition(struct check *check)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
     if (incarnation % 2 == 0)
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
-    check->is_replaced = !hash_equal(&latest->definition.by.id, &check->start->definition);
-    if (check->is_replaced && !is_listed(check, latest))
+    if (!hash_equal(&latest->definition.by.id, &check->start->definition) && !is_listed(check, latest))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
     if (rollback_is_paused(latest, check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
@@ -103,17 +102,17 @@ static int rule_definition(struct check *check)
     return 0;
 }
 
-static int verify_signer(struct check *check)
+static int verify_signer(struct check *check, const struct definition_cache_entry *entry,
+                         const struct definition *definition)
 {
-    const struct definition *definition = &check->definition;
-    const struct permission_request request = {.record = &check->start->definition,
+    const struct permission_request request = {.record = &entry->id,
                                                .action = SCOPE_DEFINE,
                                                .namespace_name = definition->namespace_name,
                                                .user = definition->user,
                                                .labels = &check->self->labels,
                                                .stamp = definition->stamp,
                                                .authority_number = definition->authority_number};
-    return check_permission(check, REASON_NOT_PERMITTED, &check->entry->signer, &request);
+    return check_permission(check, REASON_NOT_PERMITTED, &entry->signer, &request);
 }
 
 // Looks up the job's user. An unprivileged runner may only run jobs as its own user. If the runner is root,
@@ -140,7 +139,9 @@ static int rule_permission(struct check *check)
         return check_deny(check, REASON_LABELS_UNVERIFIED);
     if (check->self->is_revoked)
         return check_deny(check, REASON_NODE_REVOKED);
-    int outcome = verify_signer(check);
+    int outcome = verify_signer(check, check->entry, &check->definition);
+    if (outcome == 0 && check->current_entry)
+        outcome = verify_signer(check, check->current_entry, &check->current);
     if (outcome == 0)
         outcome = check_run_request(check);
     for (size_t i = 0; outcome == 0 && i < COUNT_OF(check->context->policies); i++)
@@ -177,7 +178,7 @@ static int rule_target(struct check *check)
 {
     const struct definition *definition = &check->definition;
     int outcome = verify_placement(check, definition);
-    if (!outcome && check->is_replaced)
+    if (!outcome && check->current_entry)
         outcome = verify_placement(check, &check->current);
     if (outcome)
         return outcome;
@@ -211,7 +212,7 @@ static int64_t signed_due_ms(const struct check *check)
 static int rule_due(struct check *check)
 {
     int outcome = check_due(check);
-    if (!outcome && check->is_replaced &&
+    if (!outcome && check->current_entry &&
         !definition_lets_finish(&check->current, &check->start->definition, signed_due_ms(check),
                                 check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
@@ -316,7 +317,7 @@ int check_eligibility(struct check *check, const struct check_context *context,
 {
     init_check(check, context, start);
     int outcome = apply_rules(check, 1, 3);
-    if (!outcome && check->is_replaced)
+    if (!outcome && check->current_entry)
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
     return outcome ? outcome : verify_placement(check, &check->definition);
 }

@@ -73,9 +73,10 @@ struct check {
     const struct proofs_request *request; // run request of a manual run or a backfill, or NULL
     struct arena arena;
     struct definition definition;
-    bool is_replaced;          // the job has been edited since `definition`
-    struct definition current; // the job's current definition, if `is_replaced`
-    struct hash job_hash;      // hash of the job's name and incarnation, used to count its running processes
+    // The job's current definition if an edit has replaced `definition`; otherwise the entry is NULL
+    const struct definition_cache_entry *current_entry;
+    struct definition current;
+    struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes
     struct ledger_occurrence occurrence;
     struct run_id run; // run id, or zero if the definition is unknown
     struct replay_guard_key key;

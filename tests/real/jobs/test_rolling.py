@@ -42,13 +42,16 @@ class Rolling(three_nodes.ThreeNodeCase):
         self.assertEqual((second, sorted((first, second, third))), (again, list(three_nodes.NAMES)))
 
     def check_owner_killed(self):
-        """Nodes run in name order, so the owner has finished and the second node is blocking the rollout."""
+        """Nodes run in name order, so the owner has finished and the second node is blocking the rollout.
+        The new owner continues under the version that the rollout began with."""
         mark, gate = self.mark("goes"), self.fleet.path("gate")
         owner, second, _ = self.nodes
-        job = self.add_owned_by(owner, "goes", *LATER, "--rolling", "1", "--shell",
+        job = self.add_owned_by(owner, "goes", *LATER, "--rolling", "1", "--max-failures", "34%", "--shell",
                                 f"{mark.line}; until test $KATYDID_NODE = {owner.name} -o -e {gate}; do sleep 0.1; done")
         owner.run("run", job)
         fleet.wait_until(lambda: len(mark.starts()) == 2, 30, "the rollout has started")
+        said = owner.run("set", job, "--shell", "false")
+        self.assertIn(f"katydid cancel {job}", said.stderr)
         owner.kill()
         os.mkdir(gate)
         self.fanout(second, job, "ok")

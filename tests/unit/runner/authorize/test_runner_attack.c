@@ -21,7 +21,7 @@
 
 #define BIT(kind) (1u << (kind))
 
-// --- rule 1: only the current definition runs ---
+// --- rule 1: only the current definition runs, or one that it replaced ---
 
 static void superseded_definition_is_denied(void **state)
 {
@@ -44,6 +44,61 @@ static void superseded_definition_is_denied(void **state)
     support_runner_start(runner);
     support_runner_define(runner, &runner->alice, &definition);
     support_attack_denied(runner, &old, 1, "another definition");
+}
+
+// Feeds a second version of the job, in which an edit at `until_ms` has replaced the version `id`.
+static void replace(struct support_runner *runner, struct definition definition, const struct hash *id,
+                    int64_t until_ms)
+{
+    const struct definition_replaced replaced = {*id, until_ms};
+    definition.version = 2;
+    definition.replaced = &replaced;
+    definition.replaced_count = 1;
+    (void)support_attack_define(runner, &definition);
+}
+
+static void replaced_definition_starts_only_what_was_due_before_the_edit(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "job", "echo old");
+    struct frame_start old = support_attack_define(runner, &definition), other = old;
+    replace(runner, definition, &old.definition, old.due_ms - 3000);
+    support_attack_denied(runner, &old, 4, "due before");
+    old.due_ms -= 3000;
+    other.due_ms = old.due_ms - 600000;
+    other.clock_offset_ms = -600000;
+    support_attack_denied(runner, &other, 4, "due before");
+    support_attack_started(runner, &old);
+    support_attack_denied(runner, &old, 5, "already started");
+    old.due_ms -= 1000;
+    assert_true(support_attack_delete(runner, &runner->alice, "job", 2));
+    support_attack_denied(runner, &old, 1, "deleted");
+}
+
+static void replaced_definition_needs_a_signed_time_and_an_edit_in_the_past(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct definition_trigger from_end = {
+        .kind = DEFINITION_EVERY, .period_ms = 1000, .from_end = true};
+    struct definition definition = support_runner_definition(runner, "ahead", "true");
+    struct frame_start old = support_attack_define(runner, &definition);
+    replace(runner, definition, &old.definition, old.due_ms + 3600000);
+    support_attack_denied(runner, &old, 1, "another definition");
+    strcpy(definition.name, "unsigned");
+    definition.triggers = &from_end;
+    old = support_attack_define(runner, &definition);
+    replace(runner, definition, &old.definition, old.due_ms);
+    support_attack_denied(runner, &old, 4, "due before");
+}
+
+static void replaced_definition_is_denied_on_a_node_that_the_edit_excludes(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    struct frame_start old = support_attack_define(runner, &definition);
+    strcpy(definition.node, "elsewhere");
+    replace(runner, definition, &old.definition, old.due_ms);
+    support_attack_denied(runner, &old, 3, "elsewhere");
 }
 
 static void deleted_job_and_old_incarnation_are_denied(void **state)
@@ -166,6 +221,25 @@ static void revoked_signer_is_denied_but_kept_deletes_apply(void **state)
     definition.stamp = definition.since;
     support_runner_define(runner, &runner->bob, &definition);
     support_attack_denied(runner, &start, 2, "signer revoked");
+}
+
+static void revoking_the_signer_of_either_version_stops_a_replaced_definition(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "first", "true");
+    definition.authority_number = 2;
+    struct hash keep[2] = {support_runner_define(runner, &runner->bob, &definition)};
+    const struct frame_start first = support_runner_due_start(runner, &keep[0]);
+    replace(runner, definition, &keep[0], first.due_ms);
+    strcpy(definition.name, "second");
+    const struct frame_start second = support_attack_define(runner, &definition);
+    definition.version = 2;
+    definition.replaced = &(struct definition_replaced){second.definition, second.due_ms};
+    definition.replaced_count = 1;
+    keep[1] = support_runner_define(runner, &runner->bob, &definition);
+    assert_true(revoke_bob(runner, keep, 2));
+    support_attack_denied(runner, &first, 2, "signer revoked");
+    support_attack_denied(runner, &second, 2, "signer revoked");
 }
 
 static void expired_operator_is_denied_even_if_backdated(void **state)
@@ -414,6 +488,10 @@ int main(int argc, char **argv)
         TEST(agent_exits_when_the_user_asks_it_to_leave),
         TEST(withdrawn_or_stale_leave_request_is_ignored),
         TEST(superseded_definition_is_denied),
+        TEST(replaced_definition_starts_only_what_was_due_before_the_edit),
+        TEST(replaced_definition_needs_a_signed_time_and_an_edit_in_the_past),
+        TEST(replaced_definition_is_denied_on_a_node_that_the_edit_excludes),
+        TEST(revoking_the_signer_of_either_version_stops_a_replaced_definition),
         TEST(deleted_job_and_old_incarnation_are_denied),
         TEST(paused_job_is_denied_until_each_pause_is_lifted),
         TEST(pause_arriving_after_its_resume_has_no_effect),
