@@ -85,7 +85,7 @@ static const struct command_option EMIT[] = {
      .help =
          "wait for the jobs that listen for the event; exit with 0 only if there is one and all succeeded"},
     {"namespace", "NAME", .help = "the namespace of the event", .default_text = "main"},
-    {"expires", "DUR", .help = "how long the event can still start a job; at most 24h", .default_text = "1h"},
+    {"expires", "DUR", .help = "how long the event can still start a job; at most 30d", .default_text = "1h"},
     {"as-node", NULL,
      .help = "sign with this node's key instead of yours; this starts only jobs whose --event-from is "
              "`nodes` or `any`"},

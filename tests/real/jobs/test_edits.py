@@ -1,0 +1,57 @@
+# test_edits.py - changing and removing a job while its runs are in progress, and what the commands say about them.
+import os
+import re
+
+import fleet
+import fleet_case
+
+LATER = ("--at", "in 5h")
+
+
+class Edits(fleet_case.FleetCase):
+    def test_runs_in_progress(self):
+        self.node = self.fleet.first_node()
+        self.check_retry_keeps_its_command()
+        self.check_added_retry_leaves_a_failure_final()
+        self.check_removal_names_the_running_command()
+
+    def check_retry_keeps_its_command(self):
+        mark = self.fleet.path("failed-once")
+        self.node.add("pay", *LATER, "--retry", "1", "--retry-delay", "2s", "--shell", f"! mkdir {mark}")
+        self.node.run("run", "pay")
+        fleet.wait_until(lambda: self.node.ended("pay", "failed"), 20, "the first attempt has failed")
+        said = self.node.run("set", "pay", "--daily", "03:00", "--shell", "false")
+        self.assertTrue("katydid cancel pay" in said.stderr or self.node.ended("pay", "ok"))
+        fleet.wait_until(lambda: self.node.ended("pay", "ok"), 20, "the retry has run the old command")
+        self.assertNotIn("katydid cancel", self.node.run("set", "pay", "--shell", "true").stderr)
+
+    def check_added_retry_leaves_a_failure_final(self):
+        self.node.add("final", *LATER, "--", "false")
+        self.node.run("run", "final", "--wait", status=fleet.FAILED)
+        self.node.environment["KATYDID_CLOCK_OFFSET_MS"] = "-30000"  # applies to commands only
+        self.node.run("set", "final", "--retry", "1")
+        del self.node.environment["KATYDID_CLOCK_OFFSET_MS"]
+        self.node.stop()
+        self.node.start()  # a takeover looks for retries that are due
+        self.node.run("run", "final", "--wait", status=fleet.FAILED)
+        self.assertEqual(sorted(row["attempt"] for row in self.node.runs("final")), [1, 1, 2])
+
+    def check_removal_names_the_running_command(self):
+        mark, file = self.fleet.path("began"), self.fleet.path("sync.yaml")
+        job = (*LATER, "--shell", f"mkdir {mark}; sleep 600")
+        self.node.add("sync", *job)
+        self.node.run("run", "sync")
+        fleet.wait_until(lambda: os.path.isdir(mark) and self.node.runs("sync")[0]["started"], 20, "the job runs")
+        with open(file, "w") as out:
+            out.write(re.sub("sleep 600", "sleep 601", self.node.run("export", "sync").stdout))
+        self.assertIn("katydid cancel sync", self.node.run("apply", file).stderr)
+        self.assertIn("katydid cancel sync", self.node.run("rm", "sync").stderr)
+        self.assertIn("katydid cancel sync", self.node.run("apply", file).stderr)
+        self.node.run("rm", "sync")
+        self.assertIn("katydid cancel sync", self.node.run("add", "sync", *fleet.USER, *job).stderr)
+        self.node.run("cancel", "sync")
+        fleet.wait_until(lambda: self.node.ended("sync", "cancelled"), 20, "the removed job's run is cancelled")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
