@@ -7,9 +7,11 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "proto/record/definition.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -168,6 +170,24 @@ static void add_evidence(const struct takeovers *takeovers, struct reply *reply,
     reply->open_count += entry->open_count;
 }
 
+// Sends the replaced definitions under which the job's unfinished runs continue. A node that was offline
+// during the edits never received them.
+static void send_replaced(struct takeovers *takeovers, const struct job *job, const struct node_id *to)
+{
+    const struct definition *definition = jobs_definition(takeovers->jobs, job);
+    for (size_t i = 0; i < definition->replaced_count; i++) {
+        const struct hash *id = &definition->replaced[i].id;
+        bool is_used = false;
+        for (size_t k = 0; !is_used && k < job->attempts.count; k++) {
+            const struct attempts_row *due = &job->attempts.items[k];
+            is_used = FIND_BY(due->attempts, due->attempt_count, definition, id) &&
+                      takeover_is_unsettled(takeovers, job, due);
+        }
+        if (is_used)
+            remote_dispatch_send_definition(takeovers->schedule, id, to);
+    }
+}
+
 static void add_item(struct takeovers *takeovers, struct reply *reply, const struct takeover_answer *answer,
                      const struct takeover_item *item)
 {
@@ -178,8 +198,10 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
     entry->previous_owner = item->previous_owner;
     if (job && job->incarnation == item->request.incarnation)
         add_cursors(takeovers, reply, entry, job, item->request.decided_ms);
-    if (job && job->row && job->incarnation == item->request.incarnation)
+    if (job && job->row && job->incarnation == item->request.incarnation) {
         add_evidence(takeovers, reply, entry, job);
+        send_replaced(takeovers, job, &answer->to);
+    }
     add_running(takeovers, reply, entry);
 }
 

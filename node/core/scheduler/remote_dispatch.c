@@ -73,17 +73,16 @@ struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const s
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
-// Sends the executor the replaced definition that the claim names. The job table does not synchronize those.
-static void send_replaced(struct schedule *schedule, const struct ledger_claim *claim)
+void remote_dispatch_send_definition(struct schedule *schedule, const struct hash *id,
+                                     const struct node_id *to)
 {
-    const struct table_record *record =
-        table_find_record(&schedule->self->table, &(struct record_id){claim->definition});
+    const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){*id});
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (!record)
         return;
     const struct bytes envelope = table_record_bytes(record);
     message_list_encode(&envelope, 1, &body);
-    (void)links_send(schedule->net, &claim->executor, MESSAGE_RECORDS, buffer_view(&body));
+    (void)links_send(schedule->net, to, MESSAGE_RECORDS, buffer_view(&body));
 }
 
 // Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first
@@ -99,7 +98,7 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
         item->tries <= REMOTE_DISPATCH_TRIES)
-        send_replaced(schedule, &item->claim);
+        remote_dispatch_send_definition(schedule, &item->claim.definition, &item->claim.executor);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }

@@ -81,6 +81,10 @@ void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
 // for the current event have been written.
 void remote_dispatch_send(struct schedule *schedule);
+// Sends a node the definition with this record id, if we have it. The job table does not synchronize replaced
+// definitions, but runs may still use them (job/run_version.h).
+void remote_dispatch_send_definition(struct schedule *schedule, const struct hash *id,
+                                     const struct node_id *to);
 // Forgets the unreachable nodes that have a link again or are offline, and searches for paths to the others.
 // Called once per second.
 void remote_dispatch_tick(struct schedule *schedule);

@@ -299,7 +299,7 @@ static int rule_environment(struct check *check)
 
 static int (*const RULES[])(struct check *check) = {
     rule_fresh, rule_definition, rule_permission,   rule_target,
-    rule_due,  rule_capacity,   rule_at_most_once, rule_environment,
+    rule_due,   rule_capacity,   rule_at_most_once, rule_environment,
 };
 
 static int apply_rules(struct check *check, size_t first, size_t end)

@@ -34,7 +34,7 @@ class Edits(fleet_case.FleetCase):
         self.node.stop()
         self.node.start()  # a takeover looks for retries that are due
         self.node.run("run", "final", "--wait", status=fleet.FAILED)
-        self.assertEqual(sorted(row["attempt"] for row in self.node.runs("final")), [1, 1, 2])
+        self.assertEqual(sorted(row["attempt"] for row in self.node.runs("final")), [1, 2])
 
     def check_removal_names_the_running_command(self):
         mark, file = self.fleet.path("began"), self.fleet.path("sync.yaml")
