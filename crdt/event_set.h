@@ -1,6 +1,6 @@
 // event_set.h - the replicated set of unexpired custom events emitted by operators and nodes.
 //
-// Every node holds these signed records (kind 0x50), like the job table, but only for hours. Each is verified
+// Every node holds these signed records (kind 0x50), like the job table, until they expire. Each is verified
 // and authorized on entry: an operator needs the `trigger` action in the event's namespace, and a node must
 // be in the directory. Each job chooses which signers it accepts. Merging is set union, so arrival order does
 // not matter.

@@ -86,7 +86,7 @@
     ROW(EVENT_SOURCE_REVOKED, OTHER, "the node that emitted the event is revoked") \
     ROW(EVENT_OTHER_SOURCE, OTHER, "the job does not accept events from {node}") \
     ROW(EVENT_OTHER_NAME, OTHER, "the job is not triggered by event {event}") \
-    ROW(EVENT_LIFETIME, OTHER, "the event's lifetime is more than a day") \
+    ROW(EVENT_LIFETIME, OTHER, "the event's lifetime is more than 30 days") \
     ROW(EVENT_BEFORE_SCHEDULE, OTHER, "the event came before this schedule began") \
     ROW(EVENT_IN_FUTURE, OTHER, "the event is in the future by this node's clock") \
     ROW(EVENT_EXPIRED, OTHER, "the event has expired") \

@@ -95,6 +95,18 @@ static bool allows_attempt(const struct subject *of, const struct definition *re
     return of->attempt <= (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
 }
 
+// Returns true if the edit has changed the start conditions, and the run can follow. An operator who drops a
+// condition expects the waiting run to start.
+static bool has_new_conditions(const struct subject *of, const struct definition *replaced)
+{
+    if (!replaced->when.count || replaced->fanout.kind == SPREAD_ROLLING ||
+        !run_version_is_of_schedule(of->job, of->key))
+        return false;
+    const struct hash before = definition_content(&(struct definition){.when = replaced->when}),
+                      now = definition_content(&(struct definition){.when = of->current->when});
+    return !hash_equal(&before, &now);
+}
+
 // Decodes a replaced definition into `version`. Returns false if the attempt cannot start under it.
 static bool load_replaced(struct run_version *version, const struct subject *of, const struct hash *id)
 {
@@ -114,7 +126,7 @@ static bool load_replaced(struct run_version *version, const struct subject *of,
            (of->key->trigger == OCCURRENCE_RUN_REQUEST ||
             of->key->schedule_version == replaced->schedule_version) &&
            !permission_has_expired(&self->authority, &signer, self->wall_ms) && allows_self(of, replaced) &&
-           allows_attempt(of, replaced) &&
+           allows_attempt(of, replaced) && !has_new_conditions(of, replaced) &&
            definition_lets_finish(of->current, id, signed_due_ms(of, replaced), self->wall_ms);
 }
 

@@ -1,6 +1,5 @@
 # test_edits.py - changing and removing a job while its runs are in progress, and what the commands say about them.
 import os
-import re
 
 import fleet
 import fleet_case
@@ -43,7 +42,7 @@ class Edits(fleet_case.FleetCase):
         self.node.run("run", "sync")
         fleet.wait_until(lambda: os.path.isdir(mark) and self.node.runs("sync")[0]["started"], 20, "the job runs")
         with open(file, "w") as out:
-            out.write(re.sub("sleep 600", "sleep 601", self.node.run("export", "sync").stdout))
+            out.write(self.node.run("export").stdout.replace("sleep 600", "sleep 601"))
         self.assertIn("katydid cancel sync", self.node.run("apply", file).stderr)
         self.assertIn("katydid cancel sync", self.node.run("rm", "sync").stderr)
         self.assertIn("katydid cancel sync", self.node.run("apply", file).stderr)

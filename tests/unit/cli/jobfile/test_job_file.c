@@ -563,11 +563,12 @@ static void only_a_schedule_change_bumps_schedule_version(void **state)
     job_change_set_first(base, 3, 100);
     assert_true(base->incarnation == 3 && base->version == 1 && base->schedule_version == 1 &&
                 base->since == 100);
-    const struct job_change_base from = {.definition = base, .id = id, .settles = {{{8}}}, .settle_count = 1};
+    struct job_change_base from = {.definition = base, .id = id, .settles = {{{8}}}, .settle_count = 1};
     job_change_set_next(a, &from, 200);
     assert_true(a->incarnation == 3 && a->version == 2 && a->schedule_version == 1 && a->since == 100 &&
                 a->stamp == 200);
     assert_true(hash_equal(&a->edited_from, &id));
+    assert_true(a->replaced_count == 1 && hash_equal(&a->replaced[0].id, &id));
     assert_true(a->settle_count == 1 && a->settles[0].b[0] == 8);
     job_change_set_next(b, &from, 300);
     assert_true(b->version == 2 && b->schedule_version == 2 && b->since == 300);

@@ -101,6 +101,24 @@ static void replaced_definition_is_denied_on_a_node_that_the_edit_excludes(void 
     support_attack_denied(runner, &old, 3, "elsewhere");
 }
 
+static void rollout_task_starts_until_the_next_due_time(void **state)
+{
+    struct support_runner *runner = *state;
+    const int64_t day_ms = 24 * 3600000LL, now_ms = support_runner_due();
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_EVERY, .period_ms = 20 * (uint64_t)day_ms, .anchor_ms = now_ms - 50 * day_ms};
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    definition.since = stamp_of_wall_ms(now_ms - 60 * day_ms);
+    definition.triggers = &trigger;
+    definition.fanout.kind = SPREAD_ROLLING;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.targeted = true;
+    start.due_ms = now_ms - 30 * day_ms;
+    support_attack_denied(runner, &start, 4, "");
+    start.due_ms = now_ms - 10 * day_ms;
+    support_attack_started(runner, &start);
+}
+
 static void deleted_job_and_old_incarnation_are_denied(void **state)
 {
     struct support_runner *runner = *state;
@@ -492,6 +510,7 @@ int main(int argc, char **argv)
         TEST(replaced_definition_needs_a_signed_time_and_an_edit_in_the_past),
         TEST(replaced_definition_is_denied_on_a_node_that_the_edit_excludes),
         TEST(revoking_the_signer_of_either_version_stops_a_replaced_definition),
+        TEST(rollout_task_starts_until_the_next_due_time),
         TEST(deleted_job_and_old_incarnation_are_denied),
         TEST(paused_job_is_denied_until_each_pause_is_lifted),
         TEST(pause_arriving_after_its_resume_has_no_effect),

@@ -195,9 +195,9 @@ static void event_with_wrong_name_or_time_is_denied(void **state)
     start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "has expired");
     event = deploy_event("deploy");
-    event.expires_ms = clock_wall_ms() + 48 * 3600000LL;
+    event.expires_ms = clock_wall_ms() + LIMIT_EVENT_MS_MAX + 3600000;
     start.cause_record = send_event(runner, &runner->alice, &event);
-    support_attack_denied(runner, &start, 4, "more than a day");
+    support_attack_denied(runner, &start, 4, "more than 30 days");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() + 600000);
     start.cause_record = send_event(runner, &runner->alice, &event);
