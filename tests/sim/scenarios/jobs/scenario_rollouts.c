@@ -197,6 +197,25 @@ static void event_reaches_a_node_after_days_and_the_others_once(void **state)
     }
 }
 
+static void long_lived_events_fire_once_although_newer_runs_fill_the_memory(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, (struct sim_job){.waits = &ON_DEPLOY});
+    for (size_t i = 0; i < 160; i++) {
+        if (i < 10)
+            emit(sim, LIMIT_EVENT_MS_MAX);
+        else
+            scenario_run_now(sim->nodes[0], "work");
+        sim_run(sim, SECONDS(1));
+    }
+    sim_node_sleep(sim->nodes[0]);
+    sim_run(sim, HOURS(48));
+    sim_node_wake(sim->nodes[0]);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(sim->check->asked_count, 160);
+    scenario_end(sim);
+}
+
 static void wait_for_a_node_ends_with_the_event_a_cancellation_or_a_later_rollout(void **state)
 {
     (void)state;
@@ -248,6 +267,7 @@ int main(void)
         cmocka_unit_test(reboot_within_the_wait_does_not_stop_the_rollout),
         cmocka_unit_test(node_that_returns_gets_the_version_that_the_others_ran),
         cmocka_unit_test(event_reaches_a_node_after_days_and_the_others_once),
+        cmocka_unit_test(long_lived_events_fire_once_although_newer_runs_fill_the_memory),
         cmocka_unit_test(wait_for_a_node_ends_with_the_event_a_cancellation_or_a_later_rollout),
         cmocka_unit_test(pause_holds_back_the_task_of_a_returning_node),
     };
