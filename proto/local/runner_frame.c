@@ -205,8 +205,11 @@ static void data(struct wire *wire, struct frame *frame)
 
 static void values(struct wire *wire, struct frame *frame)
 {
+    uint16_t size = (uint16_t)frame->data.size;
+    WIRE_NUMBER(wire, size, 2);
     data(wire, frame);
-    wire_check(wire, frame->data.size <= LIMIT_VALUES_SIZE_MAX && !values_find_malformed(frame->data));
+    wire_check(wire, frame->data.size == size && size <= LIMIT_VALUES_SIZE_MAX &&
+                         !values_find_malformed(frame->data));
 }
 
 // ---- frames ----

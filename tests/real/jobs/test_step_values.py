@@ -65,6 +65,12 @@ class StepValues(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(self.written()) == 2, 60, "the join has run on both nodes")
         self.assertEqual(sorted(self.written()), ["2 b none one", "2 b none two"])
 
+    def test_many_full_outputs_at_once_are_all_stored(self):
+        one = self.fleet.first_node()
+        user = ("--user", "nobody", "--directory", "/") if os.geteuid() == 0 else ()
+        one.run("add", "wide", *NEVER, "--shards", "40", *user, "--shell", "printf 'a=%04093d\\n' 0 > $KATYDID_OUTPUT")
+        self.assertEqual(one.ask("run", "wide", "--wait")["outcome"], "ok")
+
     def test_quiet_frequent_job_passes_each_value(self):
         one = self.fleet.first_node()
         one.add("down", "--after", "tick", "--input", "DUE=tick.due", *self.note("$DUE $KATYDID_UPSTREAM_DUE"))

@@ -299,9 +299,27 @@ static void dispatched_task_is_kept_after_its_run_has_ended(void **state)
     attempts_deinit(&known);
 }
 
+static void newest_occurrences_with_a_cause_stay_in_memory(void **state)
+{
+    (void)state;
+    enum { COUNT = ATTEMPTS_CAUSE_COUNT + 1000 };
+    struct attempt_table table = {0};
+    for (int64_t i = 1; i <= COUNT; i++) {
+        struct ledger_skip skip = {.count = 1, .status = LEDGER_SKIPPED, .reason = "", .at_ms = i};
+        skip.occurrence.cause = hash_tagged("test", bytes_of(&i, sizeof i));
+        attempts_skip(&table, &skip);
+    }
+    attempts_evict(&table, COUNT + 1, 0);
+    assert_int_equal(table.count, ATTEMPTS_CAUSE_COUNT);
+    for (size_t i = 0; i < table.count; i++)
+        assert_true(table.items[i].settled_ms > 1000);
+    attempts_deinit(&table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(newest_occurrences_with_a_cause_stay_in_memory),
         cmocka_unit_test(a_claim_covers_every_due_time_it_names),
         cmocka_unit_test(result_before_claim_gives_the_same_state),
         cmocka_unit_test(status_never_regresses),

@@ -45,6 +45,8 @@ static struct frame full_frame(enum frame_kind kind)
         .is_root = true,
         .data = {ZONE_FILE, sizeof ZONE_FILE},
     };
+    if (kind == FRAME_ENDED)
+        frame.data = bytes_of_text("version=42\n");
     memset(frame.run.b, 0x11, sizeof frame.run.b);
     memset(frame.start.definition.b, 0x22, sizeof frame.start.definition.b);
     memset(frame.start.cause_record.b, 0x33, sizeof frame.start.cause_record.b);
@@ -102,6 +104,9 @@ static void ended_frame_carries_all_fields(void **state)
     assert_true(decoded.started_ms == frame.started_ms && decoded.ended_ms == frame.ended_ms);
     assert_true(decoded.user_ms == 5 && decoded.system_ms == 6 && decoded.memory_bytes == 1 << 20);
     assert_string_equal(decoded.reason, frame.reason);
+    assert_true(bytes_equal(decoded.data, frame.data));
+    out.data[out.size - 1] = 0;
+    assert_int_equal(frame_decode(buffer_view(&out), &decoded), FRAME_MALFORMED);
     buffer_deinit(&out);
 }
 

@@ -95,6 +95,8 @@ static struct buffer form_1(void)
     return bytes;
 }
 
+enum { ADDED_SIZE = 4 }; // size of the fields that the run's section has gained since FORM_1
+
 // Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
 // after every section.
 static struct buffer vary(int change)
@@ -108,7 +110,9 @@ static struct buffer vary(int change)
         size_t size = (size_t)((int)members.size + (at == RUN_AT ? change : 0));
         buffer_add_u32(&out, (uint32_t)size);
         for (size_t i = 0; i < size; i++)
-            buffer_add_u8(&out, i < members.size ? members.data[i] : 0xff);
+            buffer_add_u8(&out, i < members.size                ? members.data[i]
+                                : i < members.size + ADDED_SIZE ? 0
+                                                                : 0xff);
         buffer_add(&out, "\xf0\x01\x00\x00\x00!", 6);
     }
     buffer_deinit(&original);
@@ -150,7 +154,7 @@ static void format_1_is_decoded(void **state)
 static void unknown_sections_and_fields_are_skipped(void **state)
 {
     (void)state;
-    assert_filled(reencode(vary(9)), true);
+    assert_filled(reencode(vary(ADDED_SIZE + 9)), true);
 }
 
 static void missing_fields_default_to_zero(void **state)
