@@ -55,8 +55,20 @@ static const struct command_option PAUSE[] = {
 
 static const struct command_option RESUME[] = {PRINT_RECORDS};
 
+static const struct command_option GRAPH[] = {
+    {"dot", NULL, .help = "print the graph in the language of Graphviz"}};
+
+static const struct command_option RETRY[] = {
+    {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
+    {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
+    {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
+};
+
 static const struct command_option RUN[] = {
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
+    {"chain", NULL,
+     .help = "also wait for the jobs that the run triggers, and for theirs; exit with 0 only if all "
+             "succeeded; implies --wait"},
     {"on", "NODE", .help = "run only on this node; the job must be allowed to run there"},
     {"env", "NAME=VALUE",
      .help = "set an environment variable for this run; requires permission to define the job",
@@ -128,6 +140,9 @@ static const struct command COMMANDS[] = {
             .example = "jobs"),
     COMMAND("show", commands_show, "JOB", 1, 1, "show a job's definition, owner, pauses and conflicts",
             .example = "show backup"),
+    COMMAND("graph", commands_graph, "[JOB]", 0, 1, "draw the dependencies between jobs",
+            .example = "graph --dot | dot -Tsvg > jobs.svg", COMMAND_OPTIONS(GRAPH),
+            .details = "With JOB, draws only the jobs that are connected to it."),
     COMMAND("pause", commands_pause, "JOB", 1, 1, "stop scheduling a job until it is resumed",
             .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
             COMMAND_OPTIONS(PAUSE)),
@@ -144,6 +159,11 @@ static const struct command COMMANDS[] = {
             .details = "Jobs listen with --event NAME. Unless a job sets --rate or --throttle, events start "
                        "it at most 60 "
                        "times an hour."),
+    COMMAND("retry", commands_retry, "RUN|JOB", 1, 1, "repeat a failed run and continue its chain",
+            .example = "retry 41aa --chain", COMMAND_OPTIONS(RETRY),
+            .details =
+                "Runs the job as it is defined now, with the old run's due time, event data, arguments and "
+                "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
     COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
             .example = "cancel 41aa"),
 };

@@ -67,9 +67,9 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_NODE", .help = "the name of the node"},
     {"KATYDID_ATTEMPT", .help = "the attempt number, starting at 1"},
     {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
-    {"KATYDID_CAUSE",
-     .help = "why the run started: schedule, catch-up, backfill, order (a manual run), event, after, boot, "
-             "member, file or news (an alert)"},
+    {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, order (a manual run), "
+                              "retry (by `katydid retry`), "
+                              "event, after, boot, member, file or news (an alert)"},
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; order for a manual run"},
     {"KATYDID_OUTPUT",
@@ -140,9 +140,10 @@ const struct help_topic help_topics[] = {
      "With several upstream jobs, the job waits for all of them. If they descend from one job or event, it "
      "runs once per run of that chain. Otherwise it runs once per window, which by default follows the "
      "least frequent upstream schedule: jobs at 02:30 and 02:45 give windows from 02:30 to 02:30. --window "
-     "sets another, and `katydid check` shows the choice. "
-     "--wait any runs after each of them, and is "
+     "sets another, and `katydid check` shows the choice. --wait any runs after each of them, and is "
      "required to combine a wildcard with other jobs.\n\n"
+     "`katydid graph` draws the dependencies, `katydid run JOB --chain` waits for a whole chain, and "
+     "`katydid retry RUN` repeats a failed step, after which the chain goes on.\n\n"
      "A job passes values by writing KEY=value lines to $KATYDID_OUTPUT; the downstream job names them with "
      "--input VAR=JOB.KEY.\n\n"
      "Each upstream job starts a downstream job at most --rate times an hour: by default 60, or what the "

@@ -161,6 +161,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ID_OR_ZERO(20, struct control_run, cause),
     CODEC_ANY(210, struct control_run, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct control_run, root.cause),
+    CODEC_ID_OR_ZERO(212, struct control_run, target),
     CODEC_ANY(21, struct control_run, step_ms),
     CODEC_TEXT(22, struct control_run, trigger_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(23, struct control_run, jitter_ms),

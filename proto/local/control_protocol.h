@@ -72,8 +72,8 @@ enum control_request_kind {
     // are listed. Runs in progress come first, and the rest follow in queue order.
     CONTROL_QUEUE,
     // Exports records for a backup, one reply.record each. By default, exports the job table without run
-    // requests. With `job`, exports that job's history for `limit` due times. With `job` and `run`, exports
-    // `limit` segments of the run's output, starting at from_number.
+    // requests. With `job`, exports that job's history for `limit` due times up to until_ms, if set. With
+    // `job` and `run`, exports `limit` segments of the run's output, starting at from_number.
     CONTROL_BACKUP,
     // Asks the other nodes that may run `job` whether it could start there. Sends one reply.log_entry per
     // problem.
@@ -247,6 +247,7 @@ struct control_run {
     // The trigger as text; "" for a manual run, or if the job's schedule has since been replaced
     const char *trigger_text;
     struct hash cause;
+    struct node_id target;   // of a task, or zero
     struct ledger_root root; // of the first run, if this row covers several
     struct ledger_usage usage;
     // For fan-out runs (proto/record/spread_settings.h):

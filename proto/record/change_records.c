@@ -97,6 +97,32 @@ static void read_overrides(struct codec *codec, struct run_request *request)
         codec_check(codec, !run_request_variable_problem(request, i));
 }
 
+static bool is_context(const char *entry)
+{
+    static const char *const NAMES[] = {"KATYDID_DUE=",
+                                        "KATYDID_EVENT=",
+                                        "KATYDID_EVENT_FROM=",
+                                        "KATYDID_UPSTREAM_JOB=",
+                                        "KATYDID_UPSTREAM_OUTCOME=",
+                                        "KATYDID_UPSTREAM_RUNS=",
+                                        "KATYDID_UPSTREAM_DUE="};
+    const char *value = NULL;
+    for (size_t i = 0; i < COUNT_OF(NAMES) && !value; i++)
+        value = text_after(entry, NAMES[i]);
+    return value &&
+           !value[strspn(value, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/: ")];
+}
+
+static void check_retry(struct codec *codec, const struct run_request *request)
+{
+    if (ledger_root_is_zero(&request->root))
+        codec_check(codec, !request->context_count && !request->done_count);
+    else
+        codec_check(codec, request->action == RUN_REQUEST_RUN && !request->from_ms);
+    for (size_t i = 0; i < request->context_count; i++)
+        codec_check(codec, is_context(request->context[i]));
+}
+
 static void request_write(const void *in, struct arena *scratch, void *message)
 {
     const struct run_request *request = in;
@@ -111,6 +137,7 @@ static void request_check(struct codec *codec, void *out)
     struct run_request *request = out;
     codec_check(codec, !request->user[0] || name_is_user(bytes_of_text(request->user)));
     read_overrides(codec, request);
+    check_retry(codec, request);
     bool is_range =
         request->from_ms > 0 && request->until_ms >= request->from_ms && request->action == RUN_REQUEST_RUN;
     // A request to emit names an event, and events have no incarnation.
@@ -137,6 +164,11 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_INSTANT(12, struct run_request, from_ms),
     CODEC_INSTANT(13, struct run_request, until_ms),
     CODEC_WORD(14, struct run_request, user),
+    CODEC_INSTANT(210, struct run_request, root.time_ms),
+    CODEC_ID_OR_ZERO(211, struct run_request, root.cause),
+    CODEC_TEXTS(212, struct run_request, context, context_count, RUN_REQUEST_CONTEXT_COUNT_MAX,
+                (LIMIT_UPSTREAM_COUNT_MAX + 1) * NAME_JOB_SIZE),
+    CODEC_IDS(213, struct run_request, done, done_count, LIMIT_TARGET_COUNT_MAX),
     CODEC_BYTES(220, struct run_request, data, LIMIT_EVENT_DATA_SIZE_MAX),
     CODEC_ANY(15, struct run_request, has_arguments),
     CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,

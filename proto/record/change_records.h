@@ -7,6 +7,7 @@
 #define PROTO_RECORD_CHANGE_RECORDS_H
 
 #include "proto/record/authority_records.h"
+#include "proto/record/ledger_records.h"
 
 enum {
     CHANGE_MALFORMED = 1,
@@ -42,6 +43,7 @@ enum run_request_action {
 enum {
     RUN_REQUEST_ARGUMENT_COUNT_MAX = 64,
     RUN_REQUEST_VARIABLE_COUNT_MAX = 32,
+    RUN_REQUEST_CONTEXT_COUNT_MAX = 8,
     // Maximum total size of the arguments and environment variables in a run request
     RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096,
 };
@@ -72,6 +74,15 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     const char *const *variables; // "NAME=VALUE" entries that override the definition's
     size_t variable_count;
     struct bytes data; // passed to the command like the data of an event
+    // For `katydid retry`, the root of the run that this one repeats. Otherwise zero, and the fields below
+    // are unset.
+    struct ledger_root root;
+    // "NAME=VALUE" entries for the variables that told that run why it ran, such as KATYDID_DUE. They hold
+    // only names, ids and times.
+    const char *const *context;
+    size_t context_count;
+    const struct node_id *done; // targets of the tasks that have succeeded and are not run again
+    size_t done_count;
 };
 
 struct event_record { // kind 0x50: a custom event

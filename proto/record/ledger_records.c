@@ -291,6 +291,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID(15, struct ledger_result, definition),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
+    CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };

@@ -115,6 +115,9 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     int32_t exit_code;   // -1 if the command did not exit normally
     int32_t signal;      // signal that ended the command, or 0
     struct bytes values; // for downstream jobs (step_values.h); empty if the result covers several runs
+    // If the run did not succeed, the signed event or run request that caused it. That record expires, but
+    // `katydid retry` needs it.
+    struct bytes cause_record;
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output
     // Number of consecutive runs that this result covers; above 1 only if all exited with 0 and had no output

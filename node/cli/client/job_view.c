@@ -51,6 +51,16 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
     return client_end(client);
 }
 
+const struct definition *job_view_copy(const struct job_view *view, struct arena *arena)
+{
+    if (!view->row)
+        return NULL;
+    const struct bytes body = view->signed_.body;
+    struct definition *copy = arena_alloc(arena, 1, sizeof *copy);
+    const void *data = memcpy(arena_alloc(arena, body.size, 1), body.data, body.size);
+    return definition_decode(bytes_of(data, body.size), arena, copy) == 0 ? copy : NULL;
+}
+
 int job_view_open(struct client *client, const struct trust *trust, const char *job,
                   struct job_view *ret_view)
 {

@@ -28,6 +28,8 @@ int job_view_open(struct client *client, const struct trust *trust, const char *
 int job_view_open_or_none(struct client *client, const struct trust *trust, const char *job,
                           struct job_view *ret_view) WARN_UNUSED;
 void job_view_close(struct job_view *view);
+// Returns a copy of the definition that lives as long as `arena`, or NULL if there is no such job.
+const struct definition *job_view_copy(const struct job_view *view, struct arena *arena);
 // Callback for each job. Any status other than COMMAND_DONE stops the iteration. The view is valid only
 // during the call.
 typedef int job_view_visit(void *context, const struct job_view *view);

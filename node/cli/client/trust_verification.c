@@ -220,6 +220,24 @@ void trust_close_definition(struct trust_definition *definition)
     *definition = (struct trust_definition){0};
 }
 
+int trust_open_run_request(const struct trust *trust, const char *job, struct bytes envelope,
+                           struct arena *arena, struct run_request *ret)
+{
+    struct verified record;
+    enum permission permission;
+    RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_RUN_REQUEST, &record));
+    if (run_request_decode(record.envelope.body, arena, ret))
+        return print_failure("a run request for %s cannot be read by this version", job);
+    struct permission_request request =
+        permission_for_run_request(ret->namespace_name, ret->user, ret->stamp, ret->authority_number);
+    request.record = &record.id.hash;
+    RETURN_IF_ERROR(check_permission(trust, &record, ret->name, &request, &permission));
+    return permission == PERMISSION_GRANTED
+               ? COMMAND_DONE
+               : print_failure("the operator who requested that run of %s is no longer authorized (%s)", job,
+                               permission_text(permission));
+}
+
 int trust_open_pause(const struct trust *trust, const char *job, struct bytes envelope,
                      struct trust_pause *ret)
 {

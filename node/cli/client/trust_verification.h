@@ -46,6 +46,10 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
                           struct trust_definition *ret) WARN_UNUSED;
 void trust_close_definition(struct trust_definition *definition);
 
+// Verifies a run request for `job` and decodes it into `arena`. Returns a command_status.
+int trust_open_run_request(const struct trust *trust, const char *job, struct bytes envelope,
+                           struct arena *arena, struct run_request *ret) WARN_UNUSED;
+
 struct trust_pause {
     struct arena arena;
     struct pause pause;

@@ -86,16 +86,9 @@ static int look_up(struct choice *choice, struct ancestor *ancestor)
     if (choice->session)
         RETURN_IF_ERROR(
             job_view_open_or_none(&choice->session->client, &choice->session->trust, ancestor->name, &view));
-    if (given) {
+    if (given)
         job_change_keep_anchors(given, view.row ? &view.signed_.definition : NULL);
-        ancestor->definition = &given->definition;
-    } else if (view.row) {
-        struct definition *copy = arena_alloc(choice->arena, 1, sizeof *copy);
-        uint8_t *body = arena_alloc(choice->arena, view.signed_.body.size, 1);
-        memcpy(body, view.signed_.body.data, view.signed_.body.size);
-        if (definition_decode(bytes_of(body, view.signed_.body.size), choice->arena, copy) == 0)
-            ancestor->definition = copy;
-    }
+    ancestor->definition = given ? &given->definition : job_view_copy(&view, choice->arena);
     return COMMAND_DONE;
 }
 

@@ -24,7 +24,9 @@ static void reply_table(struct api *api, uint64_t client)
 void api_backup(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_SEGMENTS : EFFECT_QUERY_RUNS,
-                                 .until_ms = request->run[0] ? 0 : api->self->wall_ms,
+                                 .until_ms = request->run[0]     ? 0
+                                             : request->until_ms ? request->until_ms
+                                                                 : api->self->wall_ms,
                                  .from = (uint32_t)request->from_number,
                                  .limit = MAX_OF(request->limit, 1u)};
     if (!request->job[0]) {

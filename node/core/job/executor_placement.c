@@ -26,6 +26,15 @@ bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, c
     return !request || node_id_is_among(node, request->targets, request->target_count);
 }
 
+bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task)
+{
+    const struct table_run_request *row =
+        task->trigger == OCCURRENCE_RUN_REQUEST
+            ? table_find_run_request(&jobs->self->table, &(struct record_id){task->cause})
+            : NULL;
+    return row && node_id_is_among(&task->target, row->body.done, row->body.done_count);
+}
+
 static bool is_pinned(const struct attempts_key *key)
 {
     return !node_id_is_zero(&key->target) && !spread_task_of(&key->target).number;

@@ -45,5 +45,7 @@ struct reason placement_explain(const struct jobs *jobs, const struct job *job,
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
 // them.
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);
+// Returns true if the task belongs to a retry of a run in which it has succeeded.
+bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task);
 
 #endif

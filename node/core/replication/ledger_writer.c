@@ -17,6 +17,7 @@ static void reset_items(struct ledger_writer *writer)
     for (size_t i = 0; i < writer->result_count; i++) {
         free((char *)(uintptr_t)writer->results[i].reason);
         free((uint8_t *)(uintptr_t)writer->results[i].values.data);
+        free((uint8_t *)(uintptr_t)writer->results[i].cause_record.data);
         free((uint32_t *)(uintptr_t)writer->results[i].late_ms);
         free((uint32_t *)(uintptr_t)writer->results[i].took_ms);
     }
@@ -95,6 +96,8 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
     *kept = *result;
     kept->reason = base_copy_text(result->reason);
     kept->values.data = result->values.size ? base_copy(result->values.data, result->values.size) : NULL;
+    kept->cause_record.data =
+        result->cause_record.size ? base_copy(result->cause_record.data, result->cause_record.size) : NULL;
     if (result->count <= 1)
         return;
     kept->late_ms = base_copy(result->late_ms, (result->count - 1) * sizeof *result->late_ms);

@@ -50,8 +50,10 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
     size_t holder_count = 0, count = 0, values_size = 0;
     for (; count < MIN_OF(batch->items.count, (size_t)LIMIT_LEDGER_ITEM_COUNT_MAX); count++) {
         const char *job = job_at(batch, count);
-        values_size += batch->kind == ENVELOPE_RESULT ? batch->items.results[count].values.size : 0;
-        if (values_size > LIMIT_VALUES_SIZE_MAX)
+        if (batch->kind == ENVELOPE_RESULT)
+            values_size +=
+                batch->items.results[count].values.size + batch->items.results[count].cause_record.size;
+        if (count && values_size > LIMIT_VALUES_SIZE_MAX)
             return count;
         if (strcmp(job, last) == 0)
             continue;

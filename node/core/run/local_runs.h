@@ -60,6 +60,7 @@ struct run {
     struct frame ended;    // the ENDED or DENIED frame
     struct buffer values;  // owned; the data of the ENDED frame
     uint64_t ended_now_ms; // monotonic time at which the run ended
+    struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
     struct log log;
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet
     // The run whose slot this run was given after waiting in the queue. The job name is "" if this run did

@@ -101,6 +101,15 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
     return true;
 }
 
+static void keep_cause_record(const struct schedule *schedule, struct run *run)
+{
+    if (run->cause_record.size)
+        return;
+    const struct bytes record = cause_find_record(schedule->sources, &run->key);
+    if (record.size <= LIMIT_CAUSE_RECORD_SIZE_MAX)
+        buffer_add(&run->cause_record, record.data, record.size);
+}
+
 // Writes the run's result and frees `run`.
 static void finish_run(struct schedule *schedule, struct run *run)
 {
@@ -118,6 +127,9 @@ static void finish_run(struct schedule *schedule, struct run *run)
     const struct reason reason = explain_result(schedule, job, run);
     CLEANUP(buffer_deinit) struct buffer values = run->values; // the result outlives the run
     run->values = (struct buffer){0};
+    keep_cause_record(schedule, run);
+    CLEANUP(buffer_deinit) struct buffer cause_record = run->cause_record;
+    run->cause_record = (struct buffer){0};
     struct ledger_result result = {.occurrence = attempts_occurrence(run->job, run->incarnation, &key),
                                    .run = run->id,
                                    .attempt = run->attempt,
@@ -128,6 +140,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code,
                                    .signal = ended->signal,
                                    .values = buffer_view(&values),
+                                   .cause_record =
+                                       status == LEDGER_OK ? (struct bytes){0} : buffer_view(&cause_record),
                                    .output_bytes = run->log.offset,
                                    .log = run->log.last,
                                    .count = 1,
@@ -287,6 +301,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     if (run->state != RUN_STARTING)
         return;
     run->state = RUN_RUNNING;
+    keep_cause_record(schedule, run);
     record_start(schedule, run, frame->started_ms);
     subscriptions_result(
         &schedule->answers->watch, job_of(schedule, run),

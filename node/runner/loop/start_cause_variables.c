@@ -1,7 +1,7 @@
 // start_cause_variables.c - sets the environment variables that tell a command why it runs.
 //
-// KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, event, after, boot, member, file, news.
-// KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
+// KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, retry, event, after, boot, member, file,
+// news. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
 // (node/calendar/text/trigger_text.h), or "order" for a manual run.
 // KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
 // more:
@@ -11,6 +11,7 @@
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
+//     retry   KATYDID_DUE and the variables of `event` and `after`, as the repeated run had them
 //     member  KATYDID_MEMBER         the node's name
 //             KATYDID_MEMBER_CHANGE  join, leave or dead
 //     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
@@ -41,7 +42,7 @@ static const char *cause_text(const struct check *check)
         [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "news",
     };
     if (check_is_manual(check))
-        return "order";
+        return ledger_root_is_zero(&check->request->request.root) ? "order" : "retry";
     if (check_is_backfill(check))
         return "backfill";
     enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
@@ -160,6 +161,16 @@ static void add_event_data(struct environment *environment, const struct check *
     set_text(environment, "KATYDID_EVENT_DATA", &text);
 }
 
+static void add_context(struct environment *environment, const struct run_request *request)
+{
+    for (size_t i = 0; i < request->context_count; i++) {
+        char name[32];
+        const int size = (int)strcspn(request->context[i], "=");
+        snprintf(name, sizeof name, "%.*s", size, request->context[i]);
+        environment_set(environment, name, request->context[i] + size + 1);
+    }
+}
+
 static void add_shard(struct environment *environment, struct spread_task part)
 {
     char number[16];
@@ -187,6 +198,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->event)
         add_event(environment, check);
     add_event_data(environment, check);
+    if (check->request)
+        add_context(environment, &check->request->request);
     if (check->member) {
         environment_set(environment, "KATYDID_MEMBER", check->member->name);
         environment_set(environment, "KATYDID_MEMBER_CHANGE",

@@ -205,9 +205,9 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
                         node_id_is_among(&input->verified->self, request->targets, request->target_count);
     request->targets = NULL;
     request->target_count = 0;
-    // Free the run request's decoded data, which is needed only if it overrides the job's arguments or
-    // variables. This saves memory, since thousands of requests may be stored.
-    if (!run_request_changes_command(request)) {
+    // Free the run request's decoded data, which is needed only if it is a retry or overrides the job's
+    // arguments or variables. This saves memory, since thousands of requests may be stored.
+    if (!run_request_changes_command(request) && ledger_root_is_zero(&request->root)) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }

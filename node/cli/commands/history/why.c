@@ -11,6 +11,7 @@
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/upstream_runs.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/zone_file.h"
@@ -138,6 +139,7 @@ struct inquiry {
     struct control_why why; // the agent's reply; its strings are valid until the client's next request
     struct task_rows tasks;
     struct why_upstream upstream;
+    struct upstream_runs join; // the latest key of the job's first join; `count` is 0 if there is none
     struct queues queues;
     const struct control_queue_entry *entry; // the run's entry in `queues`, or NULL if it is not queued
     struct reason queued;                    // reason text for `entry`
@@ -169,6 +171,57 @@ static struct reason_text upstream_text(const struct inquiry *inquiry)
 {
     return local_time_reason(inquiry->zone.zone, describe_upstream(&inquiry->upstream).packed,
                              inquiry->now_ms);
+}
+
+static void find_join(struct client *client, int64_t at_ms, struct inquiry *inquiry)
+{
+    const struct definition *definition = inquiry->definition;
+    for (size_t i = 0; i < definition->trigger_count && (!inquiry->join.count || inquiry->join.is_complete);
+         i++)
+        if (definition->triggers[i].kind == DEFINITION_AFTER && definition->triggers[i].all)
+            upstream_runs_find(client, &(struct upstream_runs_query){definition, i, NULL, at_ms},
+                               &inquiry->join);
+}
+
+static json_t *awaited_document(const struct upstream_runs *join)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < join->count; i++)
+        if (!join->items[i].fits)
+            json_array_append_new(list, document_text(name_short_job(join->items[i].job)));
+    return list;
+}
+
+// Says which upstream jobs a join waits for, or why later upstream runs did not start it again.
+static void print_join(const struct inquiry *inquiry)
+{
+    const struct upstream_runs *join = &inquiry->join;
+    const struct zone *zone = inquiry->zone.zone;
+    CLEANUP(buffer_deinit) struct buffer awaited = {0}, others = {0};
+    struct print_text window = {""};
+    int64_t latest_ms = 0;
+    for (const struct upstream_run *item = join->items; item < join->items + join->count; item++) {
+        struct buffer *text = item->fits ? &others : &awaited;
+        buffer_add_format(text, "%s%s", text->size ? ", " : "", name_short_job(item->job));
+        if (!item->is_found || item->status == LEDGER_OPEN)
+            buffer_add_text(text, item->is_found ? " (not finished)" : " (no run yet)");
+        else
+            buffer_add_format(text, " (%s %s)", ledger_status_text(item->status),
+                              local_time_short(zone, item->ended_ms, inquiry->now_ms).text);
+        latest_ms = MAX_OF(latest_ms, item->listed_ms);
+    }
+    if (latest_ms && join->key.end_ms)
+        window = join->key.end_ms == INT64_MAX
+                     ? print_format(" in its last window")
+                     : print_format(" in the window until %s",
+                                    local_time_short(zone, join->key.end_ms, inquiry->now_ms).text);
+    if (awaited.size)
+        wrap_format("waiting%s for %.*s%s%.*s", window.text, (int)awaited.size, (const char *)awaited.data,
+                    others.size ? "; done: " : "", (int)others.size,
+                    others.size ? (const char *)others.data : "");
+    else if (inquiry->why.is_due && latest_ms > inquiry->why.due_ms)
+        wrap_format("%s has already run%s, so later upstream runs do not start it; `katydid run %s` does",
+                    name_short_job(inquiry->why.job), window.text, name_short_job(inquiry->why.job));
 }
 
 static bool has_calendar(const struct definition *definition)
@@ -258,6 +311,7 @@ static void print_screen(const struct inquiry *inquiry)
     if (why->is_due && inquiry->upstream.is_found)
         wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
                     RUNS_WHEN[inquiry->upstream.wanted]);
+    print_join(inquiry);
     task_rows_print(&inquiry->tasks);
     if (inquiry->tasks.count)
         putchar('\n');
@@ -275,6 +329,7 @@ static void print_document(struct inquiry *inquiry, const struct control_reply *
     json_object_set_new(object, "zone", document_text(inquiry->zone.name));
     json_object_set_new(object, "note", document_text_or_null(inquiry->note));
     json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
+    json_object_set_new(object, "waiting_for", awaited_document(&inquiry->join));
     json_object_set_new(object, "queue", reply_json_entry(inquiry->entry));
     json_object_set_new(object, "parts", task_rows_document(&inquiry->tasks));
     json_object_set_new(object, "story", json_incref(inquiry->events));
@@ -330,6 +385,8 @@ static int query_and_print(struct client *client, const struct control_request *
     if (inquiry->why.is_due &&
         (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
         inquiry->upstream.is_found = false;
+    if (inquiry->why.is_due && inquiry->has_time)
+        inquiry->join.count = 0;
     if (inquiry->is_json)
         print_document(inquiry, &client->end);
     else
@@ -363,9 +420,12 @@ static int explain(const struct command_line *line, const char *job, struct inqu
     inquiry->definition = session.view.row ? &session.view.signed_.definition : NULL;
     RETURN_IF_ERROR(job_time_open_zone(line, inquiry->definition, &inquiry->zone));
     RETURN_IF_ERROR(read_time(line, inquiry, &request.at_ms));
-    if (inquiry->definition)
+    if (inquiry->definition) {
         why_upstream_find(&session.client, inquiry->definition,
                           request.at_ms ? request.at_ms : inquiry->now_ms, &inquiry->upstream);
+        find_join(&session.client, request.at_ms ? request.at_ms + FIND_AFTER_MS - 1 : inquiry->now_ms,
+                  inquiry);
+    }
     return query_and_print(&session.client, &request, inquiry);
 }
 

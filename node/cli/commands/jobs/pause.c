@@ -4,6 +4,7 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/client/active_runs.h"
+#include "node/cli/client/job_graph.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/options/option.h"
@@ -105,6 +106,27 @@ int commands_resume(const struct command_line *line)
     return COMMAND_DONE;
 }
 
+// Names the jobs that refer to the removed job by name.
+static void notice_downstream(struct session *session)
+{
+    CLEANUP(graph_deinit) struct graph graph = {0};
+    if (session->is_printing || graph_load(&graph, session) != COMMAND_DONE)
+        return;
+    for (const struct graph_job *job = graph.jobs; job && job < graph.jobs + graph.count; job++) {
+        bool is_named = false;
+        for (size_t i = 0; job->definition && i < job->definition->trigger_count; i++) {
+            const struct definition_trigger *trigger = &job->definition->triggers[i];
+            for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+                is_named |= strcmp(trigger->jobs[k], session->view.job) == 0;
+        }
+        if (is_named)
+            print_notice("%s depends on %s and is now unhealthy; change it with `katydid set %s --after "
+                         "JOB`, or remove it too",
+                         name_short_job(job->name), name_short_job(session->view.job),
+                         name_short_job(job->name));
+    }
+}
+
 int commands_rm(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
@@ -118,5 +140,6 @@ int commands_rm(const struct command_line *line)
     const struct active_runs active = active_runs_fetch(&session.client, session.view.job, NULL);
     RETURN_IF_ERROR(put_and_print(line, &session, "removed", id));
     active_runs_notice(&active, session.view.job, ACTIVE_RUNS_REMOVED);
+    notice_downstream(&session);
     return COMMAND_DONE;
 }

@@ -12,6 +12,7 @@
 #include "node/cli/command_line_parser.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/run.h"
+#include "node/cli/commands/jobs/run_chain.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/options/option.h"
@@ -86,7 +87,7 @@ static int read_time(const struct command_line *line, const char *option, const 
 
 static int read_range(const struct command_line *line, struct backfill *backfill)
 {
-    if (command_line_has(line, "wait"))
+    if (command_line_has(line, "wait") || command_line_has(line, "chain"))
         return print_usage("--wait works only for a single run; use `katydid runs` to monitor a backfill");
     RETURN_IF_ERROR(read_time(line, "from", backfill->preview.zone.zone, &backfill->from_ms));
     RETURN_IF_ERROR(read_time(line, "until", backfill->preview.zone.zone, &backfill->until_ms));
@@ -299,7 +300,8 @@ static int show_result(const struct task_rows *results, struct task_rows *tasks,
     return row.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
-static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document)
+static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document,
+                           struct control_run *ret_row)
 {
     const struct print_text id = print_hex(request_id, HASH_SIZE);
     struct control_reply reply;
@@ -313,52 +315,87 @@ static int wait_for_result(struct client *client, const struct record_id *reques
             row->task_text = row->node[0] ? row->node : row->owner;
         task_rows_add(row->is_task ? &tasks : &results, row);
     }
+    if (results.count) // only its numbers and ids outlive this function
+        *ret_row = results.rows[0];
     return results.count ? show_result(&results, &tasks, document) : client_end(client);
 }
 
-static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
+static int wait_for_chain(const struct command_line *line, struct session *session,
+                          const struct record_id *id, uint64_t within_ms, json_t *document)
 {
-    const struct job_view *view = &session->view;
+    struct control_run row = {0};
+    const bool is_chain = command_line_has(line, "chain");
+    if (is_chain && !document)
+        printf("%s: ", name_short_job(session->view.job));
+    const int status = wait_for_result(&session->client, id, document, &row);
+    if (!is_chain || row.status == LEDGER_OPEN)
+        return status;
+    json_t *steps = document ? json_array() : NULL;
+    if (document)
+        json_object_set_new(document, "chain", steps);
+    const int rest = run_chain_follow(session, &row, within_ms, steps);
+    return status == COMMAND_DONE ? rest : status;
+}
+
+int run_request_submit(const struct command_line *line, struct session *session, struct run_request *request)
+{
+    const char *job = name_short_job(session->view.job);
     bool is_json = command_line_has(line, "json");
-    struct run_request request = new_request(RUN_REQUEST_RUN, view, within_ms);
-    struct run_options options;
     struct record_id id;
-    RETURN_IF_ERROR(run_options_read(line, session, &options, &request));
-    if (command_line_has(line, "from") || command_line_has(line, "until") ||
-        command_line_has(line, "missing"))
-        return run_backfill(line, session, &request);
-    int status = put_request(session, &request, &id);
+    int status = put_request(session, request, &id);
     if (status != COMMAND_DONE || session->is_printing)
         return status;
-    json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
-                                           document_hex(&id, sizeof id))
-                               : NULL;
-    if (command_line_has(line, "wait"))
-        status = wait_for_result(&session->client, &id, document);
+    json_t *document =
+        is_json ? json_pack("{s:s, s:o}", "name", job, "order", document_hex(&id, sizeof id)) : NULL;
+    if (command_line_has(line, "wait") || command_line_has(line, "chain"))
+        status = wait_for_chain(line, session, &id,
+                                (uint64_t)(request->not_after_ms - request->not_before_ms), document);
     else if (!is_json)
-        print_line("requested a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
-                   name_short_job(view->job));
+        print_line("requested a run of %s; `katydid runs %s` shows it", job, job);
     if (is_json)
         document_print(document);
     return status;
 }
 
+static int read_within(const struct command_line *line, uint64_t *ret_ms)
+{
+    *ret_ms = WITHIN_MS_DEFAULT;
+    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
+    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
+                           command_line_find(line, "within"));
+    return COMMAND_DONE;
+}
+
+int run_request_prepare(const struct command_line *line, const struct session *session,
+                        struct run_request *ret_request)
+{
+    const char *job = name_short_job(session->view.job);
+    uint64_t within_ms;
+    RETURN_IF_ERROR(read_within(line, &within_ms));
+    if (session->view.row->paused)
+        return print_failure("%s is paused; run `katydid resume %s` first", job, job);
+    *ret_request = new_request(RUN_REQUEST_RUN, &session->view, within_ms);
+    return COMMAND_DONE;
+}
+
 int commands_run(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
-    uint64_t within_ms = WITHIN_MS_DEFAULT;
+    struct run_request request;
+    struct run_options options;
+    uint64_t within_ms;
     if (command_line_has(line, "print-records") &&
-        (command_line_has(line, "wait") || command_line_has(line, "from")))
+        (command_line_has(line, "wait") || command_line_has(line, "chain") || command_line_has(line, "from")))
         return print_usage("--print-records cannot be combined with --wait or --from");
-    RETURN_IF_ERROR(option_duration(line, "within", &within_ms));
-    if (within_ms == 0 || within_ms > WITHIN_MS_MAX)
-        return print_usage("--within %s: must be greater than 0 and at most 7d",
-                           command_line_find(line, "within"));
+    RETURN_IF_ERROR(read_within(line, &within_ms)); // a usage error needs no agent
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
-    if (session.view.row->paused)
-        return print_failure("%s is paused; run `katydid resume %s` first", name_short_job(session.view.job),
-                             name_short_job(session.view.job));
-    return run(line, &session, within_ms);
+    RETURN_IF_ERROR(run_request_prepare(line, &session, &request));
+    RETURN_IF_ERROR(run_options_read(line, &session, &options, &request));
+    if (command_line_has(line, "from") || command_line_has(line, "until") ||
+        command_line_has(line, "missing"))
+        return run_backfill(line, &session, &request);
+    return run_request_submit(line, &session, &request);
 }
 
 // ---- cancel ----

@@ -20,6 +20,7 @@
 
 enum {
     UPDATE_MS = 10 * 1000,
+    RECENT_MS = 3600 * 1000, // a restart loads the runs that results up to this age have triggered
     QUERY_COUNT_MAX = 64, // no further join starts reading from disk while this many queries are in progress
 };
 
@@ -338,7 +339,7 @@ void joins_row(struct trigger_sources *sources, uint64_t query, const struct eve
     }
     completions_add(sources, row);
     for (size_t i = store->count; i-- > 0 && store->items[i]->serial > serial;)
-        store->items[i]->is_recalled = true;
+        store->items[i]->is_recalled = store->items[i]->result.ended_ms < sources->self->wall_ms - RECENT_MS;
 }
 
 void joins_rows_done(struct trigger_sources *sources, uint64_t query)

@@ -3,6 +3,7 @@
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
+#include "crdt/table_record.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
@@ -50,7 +51,9 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
         const struct table_run_request *row =
             table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
-        if (row)
+        if (row && !ledger_root_is_zero(&row->body.root))
+            root = row->body.root;
+        else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
     } else if (kind_of(sources, job, key) == DEFINITION_AFTER) {
         completions_root(sources, job, key, &root);
@@ -71,6 +74,18 @@ struct ledger_root cause_root(const struct trigger_sources *sources, const struc
     if (!row || ledger_root_is_zero(&row->root))
         row = attempts_find(&job->attempts, &of_run);
     return row && !ledger_root_is_zero(&row->root) ? row->root : derive_root(sources, job, key);
+}
+
+struct bytes cause_find_record(const struct trigger_sources *sources, const struct attempts_key *key)
+{
+    if (key->trigger == OCCURRENCE_RUN_REQUEST) {
+        const struct table_run_request *row =
+            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        return row ? table_record_bytes(row->record) : (struct bytes){0};
+    }
+    const struct event_set_item *event =
+        key->due_ms ? NULL : event_set_find(&sources->self->events, &key->cause);
+    return event ? buffer_view(&event->envelope) : (struct bytes){0};
 }
 
 enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)

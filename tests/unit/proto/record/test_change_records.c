@@ -173,6 +173,24 @@ static void due_time_range_needs_both_ends_and_run_action(void **state)
     assert_true(accepts_run_request(&request));
 }
 
+static void retry_sets_only_the_variables_of_a_cause(void **state)
+{
+    (void)state;
+    const char *entry = "KATYDID_UPSTREAM_JOB=main/a main/b";
+    struct run_request request = good_request();
+    request.action = RUN_REQUEST_RUN;
+    request.run = (struct run_id){{0}};
+    request.context = &entry;
+    request.context_count = 1;
+    assert_false(accepts_run_request(&request)); // not a retry
+    request.root.time_ms = SUPPORT_WALL_MS;
+    assert_true(accepts_run_request(&request));
+    entry = "LD_PRELOAD=/tmp/x";
+    assert_false(accepts_run_request(&request));
+    entry = "KATYDID_EVENT=$(id)";
+    assert_false(accepts_run_request(&request));
+}
+
 static void run_requests_have_bounds(void **state)
 {
     (void)state;
@@ -261,6 +279,7 @@ int main(void)
         cmocka_unit_test(run_requests_round_trip),
         cmocka_unit_test(run_requests_are_valid_for_at_most_seven_days),
         cmocka_unit_test(due_time_range_needs_both_ends_and_run_action),
+        cmocka_unit_test(retry_sets_only_the_variables_of_a_cause),
         cmocka_unit_test(run_requests_have_bounds),
         cmocka_unit_test(events_round_trip_with_binary_data),
         cmocka_unit_test(bombs_of_empty_ids_are_refused),

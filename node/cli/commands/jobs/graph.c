@@ -1,0 +1,288 @@
+// the `graph` command: draws the dependencies between jobs as an indented tree, for Graphviz, or as JSON.
+#include "node/calendar/join_window.h"
+#include "node/cli/client/job_graph.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
+#include "node/cli/output/terminal_escaping.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { INDENT_MAX = 20 }; // deeper levels of the tree are not indented any further
+
+struct vertex { // a job, or a pattern or missing job that a trigger names
+    const char *name;
+    const struct graph_job *job; // NULL unless it is a job
+    bool is_shown, is_printed, has_upstream;
+};
+
+struct edge {
+    size_t from, to; // `to` depends on `from`
+    const struct definition_trigger *trigger;
+};
+
+struct drawing {
+    struct graph graph;
+    struct vertex *vertices; // owned; those of the graph's jobs come first, in the same order
+    size_t vertex_count, vertex_capacity;
+    struct edge *edges; // owned
+    size_t edge_count, edge_capacity;
+};
+
+static void drawing_deinit(struct drawing *drawing)
+{
+    graph_deinit(&drawing->graph);
+    free(drawing->vertices);
+    free(drawing->edges);
+}
+
+// ---- choosing what to draw ----
+
+static size_t find_or_add(struct drawing *drawing, const char *name)
+{
+    const struct graph_job *job = graph_find(&drawing->graph, name);
+    size_t at = job ? (size_t)(job - drawing->graph.jobs) : drawing->graph.count;
+    while (at < drawing->vertex_count && strcmp(drawing->vertices[at].name, name) != 0)
+        at++;
+    if (at == drawing->vertex_count)
+        *APPEND(drawing->vertices, drawing->vertex_count, drawing->vertex_capacity) =
+            (struct vertex){.name = name};
+    return at;
+}
+
+static void build(struct drawing *drawing)
+{
+    const struct graph *graph = &drawing->graph;
+    for (size_t i = 0; i < graph->count; i++)
+        *APPEND(drawing->vertices, drawing->vertex_count, drawing->vertex_capacity) =
+            (struct vertex){.name = graph->jobs[i].name, .job = &graph->jobs[i]};
+    for (size_t i = 0; i < graph->count; i++) {
+        const struct definition *definition = graph->jobs[i].definition;
+        for (size_t k = 0; definition && k < definition->trigger_count; k++) {
+            const struct definition_trigger *trigger = &definition->triggers[k];
+            for (size_t n = 0; trigger->kind == DEFINITION_AFTER && n < trigger->job_count; n++) {
+                const struct edge edge = {find_or_add(drawing, trigger->jobs[n]), i, trigger};
+                *APPEND(drawing->edges, drawing->edge_count, drawing->edge_capacity) = edge;
+                drawing->vertices[i].has_upstream = true;
+            }
+        }
+    }
+}
+
+// Shows all vertices that are connected to one that is shown.
+static void show_connected(struct drawing *drawing)
+{
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        for (size_t i = 0; i < drawing->edge_count; i++) {
+            struct vertex *from = &drawing->vertices[drawing->edges[i].from];
+            struct vertex *to = &drawing->vertices[drawing->edges[i].to];
+            has_grown |= from->is_shown != to->is_shown;
+            from->is_shown = to->is_shown = from->is_shown || to->is_shown;
+        }
+    }
+}
+
+static void choose(struct drawing *drawing, const struct graph_job *job)
+{
+    for (size_t i = 0; i < drawing->vertex_count; i++) {
+        struct vertex *vertex = &drawing->vertices[i];
+        if (!job)
+            vertex->is_shown = vertex->has_upstream;
+        else if (vertex->job)
+            vertex->is_shown = vertex->job == job;
+        else
+            vertex->is_shown = upstream_matches(vertex->name, job->name, job->is_hook);
+    }
+    show_connected(drawing);
+}
+
+static bool is_missing(const struct vertex *vertex)
+{
+    return !vertex->job && !strpbrk(vertex->name, "*?");
+}
+
+static const char *state_of(const struct vertex *vertex)
+{
+    if (!vertex->job)
+        return is_missing(vertex) ? "missing" : "-";
+    return vertex->job->is_paused ? "paused"
+           : vertex->job->last    ? ledger_status_text(vertex->job->last)
+                                  : "-";
+}
+
+static const char *when_of(const struct vertex *vertex)
+{
+    return vertex->job          ? vertex->job->when
+           : is_missing(vertex) ? "there is no such job"
+                                : "any job that matches";
+}
+
+// ---- text ----
+
+struct level { // a vertex on the path from the top of the tree
+    size_t vertex;
+    size_t edge; // its next edge to print, or edge_count if none is left
+};
+
+static size_t next_edge(const struct drawing *drawing, size_t vertex, size_t first)
+{
+    while (first < drawing->edge_count && drawing->edges[first].from != vertex)
+        first++;
+    return first;
+}
+
+static void add_row(struct drawing *drawing, const struct level *path, size_t depth, struct grid *grid)
+{
+    struct vertex *vertex = &drawing->vertices[path[depth].vertex];
+    CLEANUP(buffer_deinit) struct buffer name = {0};
+    for (size_t i = depth > INDENT_MAX ? depth - INDENT_MAX : 0; i < depth; i++) {
+        const bool has_more = path[i].edge < drawing->edge_count;
+        buffer_add_text(&name, i + 1 == depth ? (has_more ? "|- " : "`- ") : (has_more ? "|  " : "   "));
+    }
+    grid_add_format(grid, "%.*s%s", (int)name.size, name.size ? (const char *)name.data : "",
+                    name_short_job(vertex->name));
+    grid_add(grid, vertex->is_printed ? "" : state_of(vertex));
+    grid_add(grid, vertex->is_printed ? "(see above)" : when_of(vertex));
+}
+
+// Adds the tree below `top`. A job with several upstream jobs appears under each, but is expanded only once.
+static void add_tree(struct drawing *drawing, size_t top, struct level *path, struct grid *grid)
+{
+    size_t depth = 0;
+    path[0].vertex = top;
+    for (;;) {
+        struct vertex *vertex = &drawing->vertices[path[depth].vertex];
+        add_row(drawing, path, depth, grid);
+        path[depth].edge =
+            vertex->is_printed ? drawing->edge_count : next_edge(drawing, path[depth].vertex, 0);
+        vertex->is_printed = true;
+        while (path[depth].edge == drawing->edge_count)
+            if (depth-- == 0)
+                return;
+        path[depth + 1].vertex = drawing->edges[path[depth].edge].to;
+        path[depth].edge = next_edge(drawing, path[depth].vertex, path[depth].edge + 1);
+        depth++;
+    }
+}
+
+static void print_tree(struct drawing *drawing)
+{
+    static const char *const HEADINGS[] = {"JOB", "LAST", "WHEN"};
+    AUTO_FREE struct level *path = base_alloc(drawing->vertex_count + 2, sizeof *path);
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    // The second pass finds cycles, which concurrent edits can create
+    for (size_t pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < drawing->vertex_count; i++) {
+            const struct vertex *vertex = &drawing->vertices[i];
+            if (vertex->is_shown && !vertex->is_printed && (pass || !vertex->has_upstream))
+                add_tree(drawing, i, path, &grid);
+        }
+    if (grid_row_count(&grid))
+        grid_print(&grid, stdout);
+    else
+        print_line("no job depends on another; `katydid help dependencies` shows how");
+}
+
+// ---- Graphviz ----
+
+static void print_escaped(const char *text)
+{
+    AUTO_FREE char *safe = terminal_escape_text(text);
+    for (const char *c = safe; *c; c++)
+        printf("%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
+}
+
+static void print_dot_vertex(const struct vertex *vertex)
+{
+    const char *name = name_short_job(vertex->name);
+    const struct definition *definition = vertex->job ? vertex->job->definition : NULL;
+    const bool is_bad =
+        vertex->job ? ledger_status_is(vertex->job->last, LEDGER_IS_PROBLEM) : is_missing(vertex);
+    printf("  \"%s\" [label=\"%s", name, name);
+    if (!definition || definition->trigger_count > 1) { // otherwise the edges say when it runs
+        printf("\\n");
+        print_escaped(when_of(vertex));
+    } else if (definition->triggers[0].job_count > 1) {
+        printf("\\n%s", definition->triggers[0].all ? "waits for all" : "runs after each");
+    }
+    if (vertex->job && strcmp(state_of(vertex), "-") != 0)
+        printf("\\n%s", state_of(vertex));
+    printf("\"%s%s];\n", vertex->job ? "" : ", style=dashed", is_bad ? ", color=red" : "");
+}
+
+static void print_dot(const struct drawing *drawing)
+{
+    printf("digraph jobs {\n  rankdir=LR;\n  node [shape=box];\n");
+    for (size_t i = 0; i < drawing->vertex_count; i++)
+        if (drawing->vertices[i].is_shown)
+            print_dot_vertex(&drawing->vertices[i]);
+    for (size_t i = 0; i < drawing->edge_count; i++) {
+        const struct edge *edge = &drawing->edges[i];
+        if (!drawing->vertices[edge->to].is_shown)
+            continue;
+        printf("  \"%s\" -> \"%s\"", name_short_job(drawing->vertices[edge->from].name),
+               name_short_job(drawing->vertices[edge->to].name));
+        if (edge->trigger->outcome != DEFINITION_OUTCOME_OK)
+            printf(" [label=\"%s\"]", definition_outcomes[edge->trigger->outcome]);
+        printf(";\n");
+    }
+    printf("}\n");
+}
+
+// ---- JSON ----
+
+static json_t *edge_document(const struct drawing *drawing, const struct edge *edge)
+{
+    CLEANUP(buffer_deinit) struct buffer window = {0};
+    if (window_is_set(edge->trigger))
+        window_print(edge->trigger, &window);
+    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "upstream",
+                     name_short_job(drawing->vertices[edge->from].name), "job",
+                     name_short_job(drawing->vertices[edge->to].name), "outcome",
+                     definition_outcomes[edge->trigger->outcome], "wait", edge->trigger->all ? "all" : "any",
+                     "window", document_text_or_null(window.size ? (const char *)window.data : ""));
+}
+
+static void print_document(const struct drawing *drawing)
+{
+    json_t *jobs = json_array(), *edges = json_array();
+    for (size_t i = 0; i < drawing->vertex_count; i++) {
+        const struct vertex *vertex = &drawing->vertices[i];
+        if (vertex->is_shown)
+            json_array_append_new(jobs,
+                                  json_pack("{s:s, s:b, s:b, s:o}", "name", name_short_job(vertex->name),
+                                            "missing", is_missing(vertex), "paused",
+                                            vertex->job && vertex->job->is_paused, "last_outcome",
+                                            document_outcome(vertex->job ? vertex->job->last : LEDGER_OPEN)));
+    }
+    for (size_t i = 0; i < drawing->edge_count; i++)
+        if (drawing->vertices[drawing->edges[i].to].is_shown)
+            json_array_append_new(edges, edge_document(drawing, &drawing->edges[i]));
+    document_print(json_pack("{s:o, s:o}", "items", jobs, "dependencies", edges));
+}
+
+int commands_graph(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(drawing_deinit) struct drawing drawing = {0};
+    if (command_line_has(line, "dot") && command_line_has(line, "json"))
+        return print_usage("--dot cannot be combined with --json");
+    RETURN_IF_ERROR(line->argument_count ? session_open_job(line, NULL, &session)
+                                         : session_open(line, &session));
+    RETURN_IF_ERROR(graph_load(&drawing.graph, &session));
+    build(&drawing);
+    choose(&drawing, graph_find(&drawing.graph, session.view.job));
+    if (command_line_has(line, "json"))
+        print_document(&drawing);
+    else if (command_line_has(line, "dot"))
+        print_dot(&drawing);
+    else
+        print_tree(&drawing);
+    return COMMAND_DONE;
+}

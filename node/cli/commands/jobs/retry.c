@@ -1,0 +1,314 @@
+// the `retry` command: requests a new run in place of one that did not succeed.
+//
+// The request has the old run's root, so the chain goes on. It also holds what the old run was given, because
+// its trigger may have expired: the event's data, the overrides of a manual run, and the upstream runs and
+// values.
+#include "crdt/scope_match.h"
+#include "node/calendar/instant.h"
+#include "node/cli/client/run_ref.h"
+#include "node/cli/client/upstream_runs.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/jobs/run.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/task_rows.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/reason/reason.h"
+#include "proto/record/step_values.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { RECORD_RUN_COUNT = 32 }; // runs whose records are fetched to find those of one run
+
+struct repeat {
+    struct session session;
+    struct arena arena;
+    struct task_rows runs, tasks;
+    const struct control_run *run; // the run to repeat
+    const char *job;               // its short name
+    struct run_request request;
+    const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
+    const char *variables[LIMIT_INPUT_COUNT_MAX];
+    struct node_id targets[LIMIT_TARGET_COUNT_MAX], done[LIMIT_TARGET_COUNT_MAX];
+};
+
+static void repeat_deinit(struct repeat *repeat)
+{
+    session_close(&repeat->session);
+    arena_deinit(&repeat->arena);
+    task_rows_deinit(&repeat->runs);
+    task_rows_deinit(&repeat->tasks);
+}
+
+static int find_run(struct repeat *repeat, const char *typed)
+{
+    struct client *client = &repeat->session.client;
+    struct run_ref ref;
+    struct control_reply reply;
+    RETURN_IF_ERROR(run_ref_resolve(client, typed, &ref));
+    client_send(client,
+                &(struct control_request){
+                    .kind = CONTROL_RUNS, .job = ref.job, .run = ref.run, .limit = ref.run[0] ? 2 : 1});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        task_rows_add(reply.is.run.is_task ? &repeat->tasks : &repeat->runs, &reply.is.run);
+    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+        return client_end(client);
+    if (repeat->runs.count > 1)
+        return print_failure("several runs have an id that begins with %s; give more digits", typed);
+    if (!repeat->runs.count)
+        return print_status(COMMAND_NOT_FOUND, "there is no run %s %s; `katydid runs` lists them",
+                            ref.run[0] ? "called" : "of", typed);
+    const struct control_run *run = repeat->run = repeat->runs.rows;
+    repeat->job = name_short_job(run->job);
+    if (run->status == LEDGER_OPEN)
+        return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel`",
+                             repeat->job);
+    if (run->status == LEDGER_OK)
+        return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", repeat->job,
+                             repeat->job);
+    if (run->count > 1)
+        return print_failure(
+            "%s has not run for %llu due times; use `katydid run %s --from TIME --until TIME`", repeat->job,
+            (unsigned long long)run->count, repeat->job);
+    return COMMAND_DONE;
+}
+
+// Returns a field of the stored results of one run, copied to the arena: the values of the attempt `run` if
+// that is not NULL, and otherwise the record that caused the run with this `cause`.
+static struct bytes fetch_field(struct repeat *repeat, const struct control_request *request,
+                                const struct run_id *run, const struct hash *cause)
+{
+    struct client *client = &repeat->session.client;
+    struct control_reply reply;
+    struct bytes found = {0};
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct envelope envelope;
+        struct row_list list;
+        if (envelope_parse(reply.is.record, &envelope) || envelope.kind != ENVELOPE_RESULT ||
+            row_list_decode(&envelope, &arena, &list))
+            continue;
+        for (const struct ledger_result *result = list.results; result < list.results + list.count;
+             result++) {
+            const struct bytes field = run ? result->values : result->cause_record;
+            if (found.size || !field.size ||
+                !(run ? run_id_equal(&result->run, run) : hash_equal(&result->occurrence.cause, cause)))
+                continue;
+            found = bytes_of(memcpy(arena_alloc(&repeat->arena, field.size, 1), field.data, field.size),
+                             field.size);
+        }
+    }
+    return found;
+}
+
+static struct control_request records_until(const char *job, int64_t until_ms)
+{
+    return (struct control_request){
+        .kind = CONTROL_BACKUP, .job = job, .until_ms = until_ms, .limit = RECORD_RUN_COUNT};
+}
+
+static void add_context(struct repeat *repeat, const char *name, const char *value)
+{
+    repeat->context[repeat->request.context_count++] =
+        arena_text_format(&repeat->arena, "%s=%s", name, value);
+}
+
+static void add_due(struct repeat *repeat, int64_t due_ms)
+{
+    char text[INSTANT_TEXT_SIZE];
+    instant_print(due_ms, text);
+    add_context(repeat, "KATYDID_DUE", text);
+}
+
+// ---- what the old run was given ----
+
+static int copy_event(struct repeat *repeat, struct bytes record)
+{
+    struct session *session = &repeat->session;
+    struct envelope envelope;
+    struct event_record event;
+    char name[NAME_JOB_SIZE];
+    if (envelope_parse(record, &envelope) || event_record_decode(envelope.body, &repeat->arena, &event))
+        return print_failure("the event of that run of %s cannot be read by this version", repeat->job);
+    const struct authority_log_operator *by =
+        authority_log_find_operator(&session->trust.log, &envelope.signer);
+    if (!by)
+        RETURN_IF_ERROR(nodes_load(session));
+    const struct directory_node *node = by ? NULL : directory_find(&session->directory, &envelope.signer);
+    const struct public_key *key =
+        node ? &node->key : authority_log_find_key(&session->trust.log, &envelope.signer);
+    struct record_id id;
+    if (!key || (!by && !node) || envelope_verify(&envelope, &session->trust.log.fleet, key, &id) ||
+        !hash_equal(&id.hash, &repeat->run->cause))
+        return print_failure("the event of that run of %s cannot be verified; use `katydid run %s --data`",
+                             repeat->job, repeat->job);
+    name_join_job(event.namespace_name, event.name, name);
+    add_due(repeat, repeat->run->root.time_ms);
+    add_context(repeat, "KATYDID_EVENT", name);
+    add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
+    repeat->request.data = event.data;
+    return COMMAND_DONE;
+}
+
+static int copy_request(struct repeat *repeat, struct bytes record)
+{
+    struct run_request *request = &repeat->request, old;
+    RETURN_IF_ERROR(
+        trust_open_run_request(&repeat->session.trust, repeat->run->job, record, &repeat->arena, &old));
+    if (old.user[0] && strcmp(old.user, repeat->session.view.signed_.definition.user) != 0)
+        return print_failure(
+            "that run of %s had its own arguments or variables for user %s, but the job now runs as "
+            "another user; use `katydid run %s`",
+            repeat->job, old.user, repeat->job);
+    request->has_arguments = old.has_arguments;
+    request->arguments = old.arguments;
+    request->argument_count = old.argument_count;
+    request->variables = old.variables;
+    request->variable_count = old.variable_count;
+    request->data = old.data;
+    request->targets = old.targets;
+    request->target_count = old.target_count;
+    for (; request->done_count < old.done_count; request->done_count++)
+        repeat->done[request->done_count] = old.done[request->done_count];
+    for (; request->context_count < old.context_count; request->context_count++)
+        repeat->context[request->context_count] = old.context[request->context_count];
+    if (!request->context_count)
+        add_due(repeat, repeat->run->root.time_ms);
+    return COMMAND_DONE;
+}
+
+// Passes the values that the job takes from an upstream run. The runner denies the run if one is missing.
+static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstream)
+{
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const struct control_request request = records_until(upstream->job, upstream->listed_ms);
+    const struct bytes values =
+        definition->input_count ? fetch_field(repeat, &request, &upstream->run, NULL) : (struct bytes){0};
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct definition_input *input = &definition->inputs[i];
+        struct bytes value;
+        if (strcmp(input->job, upstream->job) != 0 || !values_find(values, input->key, &value))
+            continue;
+        if (!input->is_raw && !values_is_plain(value))
+            return print_failure(
+                "%s",
+                reason_text(reason_make(REASON_INPUT_NOT_PLAIN, input->variable, input->job).packed).text);
+        repeat->variables[repeat->request.variable_count++] = arena_text_format(
+            &repeat->arena, "%s=%.*s", input->variable, (int)value.size, (const char *)value.data);
+    }
+    return COMMAND_DONE;
+}
+
+static int copy_upstream(struct repeat *repeat)
+{
+    static const char *const NAMES[] = {"KATYDID_UPSTREAM_JOB", "KATYDID_UPSTREAM_OUTCOME",
+                                        "KATYDID_UPSTREAM_RUNS", "KATYDID_UPSTREAM_DUE"};
+    const struct control_run *run = repeat->run;
+    const struct upstream_runs_query query = {&repeat->session.view.signed_.definition, run->trigger,
+                                              &run->root, MAX_OF(run->due_ms, run->ended_ms)};
+    const char *words[COUNT_OF(NAMES)] = {0};
+    struct upstream_runs upstream;
+    int64_t ended_ms = 0;
+    upstream_runs_find(&repeat->session.client, &query, &upstream);
+    if (!upstream.is_complete)
+        return print_failure(
+            "the upstream runs of that run of %s are not in the history of any reachable node; "
+            "`katydid run %s` starts a new chain",
+            repeat->job, repeat->job);
+    for (const struct upstream_run *item = upstream.items; item < upstream.items + upstream.count; item++) {
+        char due[INSTANT_TEXT_SIZE] = "-";
+        const struct print_text id = print_hex(&item->run, RUN_ID_SIZE);
+        if (item->due_ms)
+            instant_print(item->due_ms, due);
+        const char *const own[] = {item->job, ledger_status_text(item->status),
+                                   run_id_equal(&item->run, &(struct run_id){{0}}) ? "-" : id.text, due};
+        for (size_t i = 0; i < COUNT_OF(NAMES); i++)
+            words[i] = arena_text_format(&repeat->arena, "%s%s%s", words[i] ? words[i] : "",
+                                         words[i] ? " " : "", own[i]);
+        ended_ms = MAX_OF(ended_ms, item->ended_ms);
+        RETURN_IF_ERROR(copy_inputs(repeat, item));
+    }
+    add_due(repeat, ended_ms);
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++)
+        add_context(repeat, NAMES[i], words[i]);
+    return COMMAND_DONE;
+}
+
+static int copy_cause(struct repeat *repeat)
+{
+    const struct control_run *run = repeat->run;
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const bool is_known = run->trigger_text[0] && run->trigger < definition->trigger_count;
+    if (is_known && definition->triggers[run->trigger].kind == DEFINITION_AFTER)
+        return copy_upstream(repeat);
+    if (run->trigger != OCCURRENCE_RUN_REQUEST && hash_is_zero(&run->root.cause) &&
+        run->root.time_ms == run->due_ms) {
+        add_due(repeat, run->due_ms);
+        return COMMAND_DONE;
+    }
+    const struct control_request request = records_until(run->job, MAX_OF(run->due_ms, run->ended_ms));
+    const struct bytes record = fetch_field(repeat, &request, NULL, &run->cause);
+    if (record.size)
+        return run->trigger == OCCURRENCE_RUN_REQUEST ? copy_request(repeat, record)
+                                                      : copy_event(repeat, record);
+    return print_failure("that run of %s cannot be repeated, because what triggered it is not stored; "
+                         "`katydid run %s` starts a new chain",
+                         repeat->job, repeat->job);
+}
+
+// Leaves out the tasks that succeeded. The nodes of a per-node job decide for themselves, so the others are
+// named.
+static int choose_tasks(struct repeat *repeat)
+{
+    const bool is_per_node = repeat->session.view.signed_.definition.spread == DEFINITION_SPREAD_ALL;
+    struct run_request *request = &repeat->request;
+    size_t count = is_per_node ? 0 : request->done_count;
+    for (const struct control_run *task = repeat->tasks.rows;
+         task && task < repeat->tasks.rows + repeat->tasks.count; task++) {
+        if ((task->status == LEDGER_OK) == is_per_node)
+            continue;
+        if (count == LIMIT_TARGET_COUNT_MAX)
+            return print_failure("more than %d tasks of %s would have to be named; use `katydid run %s`",
+                                 LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
+        (is_per_node ? repeat->targets : repeat->done)[count++] = task->target;
+    }
+    if (!is_per_node) {
+        request->done_count = count;
+    } else if (count) {
+        request->targets = repeat->targets;
+        request->target_count = count;
+    }
+    return COMMAND_DONE;
+}
+
+int commands_retry(const struct command_line *line)
+{
+    CLEANUP(repeat_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
+    struct session *session = &repeat.session;
+    struct run_request *request = &repeat.request;
+    RETURN_IF_ERROR(session_open_signing(line, session));
+    RETURN_IF_ERROR(find_run(&repeat, command_line_argument(line, 0)));
+    RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat.run->job, &session->view));
+    const struct definition *definition = &session->view.signed_.definition;
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(run_request_prepare(line, session, request));
+    request->root = repeat.run->root;
+    request->context = repeat.context;
+    request->variables = repeat.variables;
+    request->done = repeat.done;
+    RETURN_IF_ERROR(copy_cause(&repeat));
+    RETURN_IF_ERROR(choose_tasks(&repeat));
+    if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
+        return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
+                             repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
+    if (request->has_arguments || request->variable_count || request->data.size) {
+        memcpy(request->user, definition->user, sizeof request->user);
+        RETURN_IF_ERROR(
+            sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    }
+    return run_request_submit(line, session, request);
+}

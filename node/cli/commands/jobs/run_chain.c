@@ -1,0 +1,233 @@
+#include "node/cli/commands/jobs/run_chain.h"
+
+#include "node/cli/client/job_graph.h"
+#include "node/cli/client/upstream_runs.h"
+#include "node/cli/output/print.h"
+#include "node/io/json/reply_json.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/os/clock.h"
+#include "proto/base/sorted_array.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    POLL_NS = 200 * 1000 * 1000,
+    ROW_COUNT_MAX = 200,   // latest runs of a job that are searched for the expected one
+    STEP_COUNT_MAX = 1000, // ends a dependency cycle, which concurrent edits can create
+};
+
+struct step { // a run that the chain has triggered
+    const struct graph_job *job;
+    struct ledger_occurrence occurrence;
+    uint64_t deadline_ms; // monotonic time by which it must appear in the history
+    bool has_ended;
+};
+
+struct chain {
+    struct client *client;
+    struct graph graph;
+    uint64_t within_ms;
+    json_t *document;   // borrowed, or NULL
+    struct step *steps; // owned
+    size_t count, capacity;
+    // Owned; for each job of the graph, why the last upstream run that concerned it started nothing, or ""
+    struct print_text *notes;
+    int status;
+};
+
+static void chain_deinit(struct chain *chain)
+{
+    graph_deinit(&chain->graph);
+    free(chain->steps);
+    free(chain->notes);
+}
+
+static void report_note(struct chain *chain, const struct graph_job *job, const char *note)
+{
+    if (chain->document)
+        json_array_append_new(chain->document, json_pack("{s:s, s:n, s:o}", "job", name_short_job(job->name),
+                                                         "outcome", "reason", document_text(note)));
+    else
+        print_line("%s: %s", name_short_job(job->name), note);
+}
+
+static void report_run(struct chain *chain, const struct control_run *row)
+{
+    const bool is_ok = row->status == LEDGER_OK;
+    struct print_text took = {""}, log = {""};
+    if (!is_ok)
+        chain->status = COMMAND_FAILED;
+    if (chain->document) {
+        json_array_append_new(chain->document,
+                              reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
+                                         "job,run,outcome,reason,reason_code,node,exit_code"));
+        return;
+    }
+    if (row->started_ms && row->ended_ms)
+        took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
+    if (!is_ok && row->has_run)
+        log = print_format("; see `katydid logs %s`, then `katydid retry %s`", print_hex(&row->run, 4).text,
+                           print_hex(&row->run, 4).text);
+    print_line("%s: %s%s%s%s%s%s%s", name_short_job(row->job), ledger_status_text(row->status),
+               is_ok ? "" : ": ", is_ok ? "" : reason_text(row->reason).text, row->node[0] ? ", on " : "",
+               row->node, took.text, log.text);
+    fflush(stdout);
+}
+
+// Finds the history row of an occurrence. The row is valid until the next request.
+static bool find_row(struct client *client, const struct ledger_occurrence *occurrence,
+                     struct control_run *ret_row)
+{
+    struct control_reply reply;
+    bool is_found = false;
+    client_send(client, &(struct control_request){
+                            .kind = CONTROL_RUNS, .job = occurrence->job, .limit = ROW_COUNT_MAX});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        if (is_found || row->is_task || row->trigger != occurrence->trigger ||
+            !hash_equal(&row->cause, &occurrence->cause))
+            continue;
+        is_found = true;
+        *ret_row = *row;
+        client_keep(client);
+    }
+    return is_found;
+}
+
+static bool is_expected(const struct chain *chain, const struct ledger_occurrence *occurrence)
+{
+    for (size_t i = 0; i < chain->count; i++)
+        if (strcmp(chain->steps[i].occurrence.job, occurrence->job) == 0 &&
+            chain->steps[i].occurrence.trigger == occurrence->trigger &&
+            hash_equal(&chain->steps[i].occurrence.cause, &occurrence->cause))
+            return true;
+    return false;
+}
+
+// Sets the cause of the join's run. Returns why the upstream run that was listed at `listed_ms` does not
+// start that run, or "".
+static struct print_text check_join(struct chain *chain, const struct upstream_runs_query *query,
+                                    int64_t listed_ms, struct ledger_occurrence *occurrence)
+{
+    struct upstream_runs upstream;
+    struct control_run row;
+    upstream_runs_find(chain->client, query, &upstream);
+    occurrence->cause = upstream.cause;
+    if (is_expected(chain, occurrence))
+        return (struct print_text){""};
+    for (size_t i = 0; i < upstream.count; i++)
+        if (!upstream.items[i].fits)
+            return print_format("not started: it waits for %s", name_short_job(upstream.items[i].job));
+    if (find_row(chain->client, occurrence, &row) && row.due_ms < listed_ms)
+        return print_format("not started: it has already run for this %s; `katydid run %s` repeats it",
+                            upstream.key.end_ms ? "window" : "chain", name_short_job(occurrence->job));
+    return (struct print_text){""};
+}
+
+struct ended { // a run of the chain that has ended
+    const struct graph_job *job;
+    struct occurrence_id id;
+    struct ledger_root root;
+    enum ledger_status status;
+    int64_t first_ms; // when the chain's first run was listed
+};
+
+static void expect(struct chain *chain, const struct ended *ended, const struct graph_job *job, size_t index)
+{
+    const struct definition *definition = job->definition;
+    const struct definition_trigger *trigger = &definition->triggers[index];
+    const struct upstream_runs_query query = {definition, index, &ended->root, clock_wall_ms()};
+    struct print_text *note = &chain->notes[job - chain->graph.jobs];
+    struct step step = {.job = job,
+                        .occurrence = {.incarnation = definition->incarnation,
+                                       .schedule_version = definition->schedule_version,
+                                       .trigger = (uint16_t)index,
+                                       .cause = ended->id.hash},
+                        .deadline_ms = clock_now_ms() + chain->within_ms};
+    snprintf(step.occurrence.job, NAME_JOB_SIZE, "%s", job->name);
+    if (!upstream_fits(trigger, ended->status)) {
+        if (trigger->outcome == DEFINITION_OUTCOME_OK && !job->is_hook)
+            *note = print_format("not started: %s did not succeed", name_short_job(ended->job->name));
+        return;
+    }
+    *note =
+        trigger->all ? check_join(chain, &query, ended->first_ms, &step.occurrence) : (struct print_text){""};
+    if (note->text[0] || is_expected(chain, &step.occurrence))
+        return;
+    if (job->is_paused || chain->count == STEP_COUNT_MAX) {
+        *note = print_format("%s", job->is_paused ? "not started: it is paused"
+                                                  : "not followed: the chain is too long");
+        chain->status = COMMAND_FAILED;
+        return;
+    }
+    *APPEND(chain->steps, chain->count, chain->capacity) = step;
+}
+
+static void expect_downstream(struct chain *chain, const struct ended *ended)
+{
+    for (const struct graph_job *job = chain->graph.jobs; job < chain->graph.jobs + chain->graph.count; job++)
+        for (size_t i = 0; job->definition && i < job->definition->trigger_count; i++)
+            if (job->definition->triggers[i].kind == DEFINITION_AFTER &&
+                upstream_is_named(&job->definition->triggers[i], job->name, ended->job->name,
+                                  ended->job->is_hook))
+                expect(chain, ended, job, i);
+}
+
+// Looks once at each run that has not ended. Returns false if there was none.
+static bool poll_steps(struct chain *chain, int64_t first_ms)
+{
+    bool is_waiting = false;
+    for (size_t i = 0; i < chain->count; i++) {
+        struct step *step = &chain->steps[i];
+        struct control_run row;
+        if (step->has_ended)
+            continue;
+        const bool is_found = find_row(chain->client, &step->occurrence, &row);
+        const uint32_t status = chain->client->end.exit_status;
+        if (is_found && row.status != LEDGER_OPEN) {
+            step->has_ended = true;
+            report_run(chain, &row);
+            expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&step->occurrence), row.root,
+                                                     row.status, first_ms});
+        } else if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) ||
+                   (!is_found && clock_now_ms() > step->deadline_ms)) {
+            step->has_ended = true;
+            chain->status = COMMAND_FAILED;
+            report_note(
+                chain, step->job,
+                print_format("no run was seen; `katydid why %s` explains", name_short_job(step->job->name))
+                    .text);
+        } else {
+            is_waiting = true;
+        }
+    }
+    return is_waiting;
+}
+
+int run_chain_follow(struct session *session, const struct control_run *first, uint64_t within_ms,
+                     json_t *steps)
+{
+    CLEANUP(chain_deinit)
+    struct chain chain = {.client = &session->client, .within_ms = within_ms, .document = steps};
+    struct ledger_occurrence occurrence = {.incarnation = session->view.signed_.definition.incarnation,
+                                           .trigger = OCCURRENCE_RUN_REQUEST,
+                                           .cause = first->cause};
+    memcpy(occurrence.job, session->view.job, sizeof occurrence.job);
+    fflush(stdout);
+    RETURN_IF_ERROR(graph_load(&chain.graph, session));
+    chain.notes = base_alloc(chain.graph.count + 1, sizeof *chain.notes);
+    const struct graph_job *job = graph_find(&chain.graph, occurrence.job);
+    if (job)
+        expect_downstream(&chain, &(struct ended){job, occurrence_id_of(&occurrence), first->root,
+                                                  first->status, first->due_ms});
+    while (poll_steps(&chain, first->due_ms))
+        nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    for (size_t i = 0; i < chain.graph.count; i++)
+        if (chain.notes[i].text[0])
+            report_note(&chain, &chain.graph.jobs[i], chain.notes[i].text);
+    return chain.status;
+}

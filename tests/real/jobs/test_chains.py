@@ -1,0 +1,121 @@
+# test_chains.py - joins as the command line chooses and explains them, `retry`, `run --chain` and `graph`.
+import os
+
+import fleet
+import fleet_case
+import three_nodes
+
+
+def job_file(*jobs):
+    return "katydid: 1\njobs:\n" + "".join(f"  {name}: {{{keys}, shell: 'true'}}\n" for name, keys in jobs)
+
+
+def outcomes(answer):
+    return {step["job"]: step["outcome"] for step in answer["chain"]}
+
+
+class OneNode(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.mended = self.fleet.path("mended")
+
+    def mend(self):
+        with open(self.mended, "w"):
+            pass
+
+    def windows(self):
+        return {edge["job"]: edge["window"] for edge in self.node.ask("graph")["dependencies"]}
+
+    def test_default_key_follows_the_upstream_jobs(self):
+        text = job_file(("mixed", "after: {jobs: [prune, early]}"),
+                        ("late", "daily: '00:15', zone: Europe/Berlin"), ("early", "daily: '23:30', zone: Europe/Berlin"),
+                        ("often", "every: 1h"), ("rare", "every: 5h"), ("hashed", "cron: 'H H * * 0', zone: UTC"),
+                        ("step", "after: early"), ("prune", "after: {jobs: [late, step]}"),
+                        ("ship", "after: {jobs: [early, step]}"), ("both", "after: {jobs: [often, rare]}"),
+                        ("weekly", "after: {jobs: [often, hashed]}"))
+        self.assertEqual(sum("once per window" in job["when"][0] for job in self.node.ask("check", "-", stdin=text)["items"]), 4)
+        self.node.run("apply", *fleet.USER, "-", stdin=text)
+        windows = self.windows()
+        self.assertEqual([windows[name] for name in ("prune", "mixed", "ship", "weekly")],
+                         ["30 23 * * *", "30 23 * * *", None, "H H * * 0 of main/hashed"])
+        self.assertTrue(windows["both"].startswith("5h from "))
+        for again in (text, self.node.run("export").stdout):
+            self.assertEqual(self.node.ask("apply", *fleet.USER, "-", stdin=again)["changed"], [])
+        self.node.run("set", "rare", "--every", "7h")
+        self.node.run("set", "both", "--timeout", "1h")
+        self.assertEqual(self.windows(), windows)
+        self.node.run("set", "both", "--after", "often", "--after", "late")
+        self.assertEqual(self.windows()["both"], "15 0 * * *")
+
+    def test_join_that_can_never_fire_is_refused(self):
+        for a, b, keys in (("event: x", "event: y", ""), ("daily: '02:00'", "daily: '14:00'", ", window: 1h"),
+                           ("event: x", "after: a", ", outcome: not-ok")):
+            text = job_file(("a", a), ("b", b), ("join", f"after: {{jobs: [a, b]{keys}}}"))
+            for command in (["check"], ["apply", *fleet.USER]):
+                self.assertIn("join would never run", self.node.run(*command, "-", stdin=text, status=fleet.FAILED).stderr)
+        self.node.run("check", "-", stdin=job_file(("a", "event: x"), ("b", "event: x"), ("join", "after: {jobs: [a, b]}"),
+                                                   ("other", "after: {jobs: [a, elsewhere]}")))
+
+    def test_why_and_chain_say_what_a_join_waits_for(self):
+        self.node.add("a", "--every", "30d", "--", "true")
+        self.node.add("b", "--every", "29d", "--", "true")
+        self.node.add("join", "--after", "a", "--after", "b", "--", "true")
+        self.assertEqual(outcomes(self.node.ask("run", "a", "--chain")), {"join": None})
+        self.assertEqual(self.node.ask("why", "join")["waiting_for"], ["b"])
+        self.assertEqual(outcomes(self.node.ask("run", "b", "--chain")), {"join": "ok"})
+        self.assertIn("already run", self.node.run("run", "b", "--chain").stdout)
+        self.assertIn("already run", self.node.run("why", "join").stdout)
+        self.assertIn("join depends on b", self.node.run("rm", "b").stderr)
+        self.assertEqual([job["name"] for job in self.node.ask("graph", "a")["items"] if job["missing"]], ["b"])
+        self.assertIn('"a" -> "join"', self.node.run("graph", "--dot").stdout)
+
+    def test_retry_continues_a_diamond_with_the_old_inputs(self):
+        self.node.add("build", "--every", "30d", "--shell", 'echo "id=$KATYDID_RUN" >> "$KATYDID_OUTPUT"')
+        self.node.add("test", "--after", "build", "--input", "ID=build.id", "--shell",
+                      f"echo $ID $KATYDID_UPSTREAM_JOB $KATYDID_UPSTREAM_RUNS $KATYDID_DUE; test -e {self.mended}")
+        self.node.add("ship", "--after", "build", "--after", "test", "--", "true")
+        first = self.node.ask("run", "build", "--wait", "--chain", status=fleet.FAILED)
+        self.assertEqual(outcomes(first), {"test": "failed", "ship": None})
+        failed = first["chain"][0]["run"]
+        self.node.run("run", "build", "--chain", status=fleet.FAILED)  # a later chain must not be mixed in
+        self.node.run("retry", failed, "--wait", status=fleet.FAILED)
+        self.mend()
+        second = self.node.ask("retry", "test", "--chain")  # repeats the retry
+        self.assertEqual(outcomes(second), {"ship": "ok"})
+        self.assertEqual(self.node.run("logs", second["run"]).stdout, self.node.run("logs", failed).stdout)
+        self.assertIn("succeeded", self.node.run("retry", second["run"], status=fleet.FAILED).stderr)
+
+    def test_retry_has_the_old_event_data_and_arguments(self):
+        self.node.add("deploy", "--event", "push", "--shell",
+                      f'echo "$1 $KATYDID_EVENT $KATYDID_EVENT_FROM $KATYDID_EVENT_DATA $KATYDID_DUE"; test -e {self.mended}')
+        self.node.run("emit", "push", "--data", "v 42")
+        by_event = fleet.wait_until(lambda: self.node.ended("deploy", "failed"), 20, "deploy failed")[0]["run"]
+        self.mend()
+        again = self.node.ask("retry", by_event, "--wait")["run"]
+        self.assertEqual(self.node.run("logs", again).stdout, self.node.run("logs", by_event).stdout)
+        os.remove(self.mended)
+        self.node.run("run", "deploy", "--wait", "--", "word", status=fleet.FAILED)
+        self.mend()
+        self.assertIn("word", self.node.run("logs", self.node.ask("retry", "deploy", "--wait")["run"]).stdout)
+
+
+class ThreeNodes(three_nodes.ThreeNodeCase):
+    def test_retry_repeats_only_the_failed_tasks(self):
+        node, mended, seen = self.nodes[0], self.fleet.path("mended"), self.fleet.path("seen")
+        kinds = {"shards": (("--shards", "3"), "$KATYDID_SHARD", "1")}
+        for name, (options, task, bad) in kinds.items():
+            node.add(name, "--every", "30d", *options, "--shell",
+                     f"echo {name}-{task} >> {seen}; test {task} != {bad} -o -e {mended}")
+            node.add(f"after-{name}", "--after", name, "--", "true")
+        for name in kinds:
+            self.owner_of(f"after-{name}")
+            node.run("run", name, "--wait", status=fleet.FAILED)
+        os.rename(seen, mended)
+        for name in kinds:
+            self.assertEqual(outcomes(self.nodes[2].ask("retry", name, "--chain")), {f"after-{name}": "ok"})
+        with open(seen) as tasks:
+            self.assertEqual(tasks.read().split(), ["shards-1"])
+
+
+if __name__ == "__main__":
+    fleet_case.main()
