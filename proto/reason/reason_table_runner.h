@@ -209,6 +209,10 @@
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
     ROW(AGENT_DIED, OTHER, "the agent died during the run") \
     ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \
+    ROW(SET_ID_IGNORED, OTHER, \
+        "{path} is setuid or setgid, which has no effect without --privileges gain") \
+    ROW(LEFTOVER_KILLED, OTHER, \
+        "killed {process}, which the command left running; --background keep lets it continue") \
     ROW(MEMORY_LIMIT, MEMORY_LIMIT, "killed: memory limit {limit}") \
     ROW(MEMORY_RLIMIT, OTHER, "the memory limit was {limit} per process") \
     ROW(PROCESS_LIMIT, OTHER, "process limit {limit:number} was reached") \

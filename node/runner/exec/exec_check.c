@@ -47,9 +47,7 @@ IN_CHILD static bool may_exist(const char *path)
     return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-// Searches for a program as the runner does. Returns false if it is certainly missing. Sets `path` to "" if
-// the location cannot be determined.
-IN_CHILD static bool find_program(const char *name, const char *search_path, char path[EXEC_CHECK_SIZE])
+IN_CHILD bool exec_check_locate(const char *name, const char *search_path, char path[EXEC_CHECK_SIZE])
 {
     size_t name_size = strlen(name) + 1;
     bool is_hidden = false;
@@ -95,7 +93,7 @@ IN_CHILD static bool find_interpreter(const char *line, const char *search_path,
     const char *slash = strrchr(interpreter, '/');
     if (slash && strcmp(slash, "/env") == 0 && word[0] && word[0] != '-' && !strchr(word, '='))
         memcpy(interpreter, word, strlen(word) + 1);
-    return !interpreter[0] || find_program(interpreter, search_path, word);
+    return !interpreter[0] || exec_check_locate(interpreter, search_path, word);
 }
 
 IN_CHILD static enum exec_check_kind inspect_script(const char *search_path, struct exec_check *result)
@@ -124,7 +122,7 @@ IN_CHILD static enum exec_check_kind inspect_program(const struct exec_check_sub
                                                      const char *search_path, struct exec_check *result)
 {
     struct stat status;
-    if (!find_program(subject->program, search_path, result->path))
+    if (!exec_check_locate(subject->program, search_path, result->path))
         return EXEC_CHECK_MISSING;
     if (stat(result->path, &status) != 0)
         return errno == EACCES && subject->is_as_user ? EXEC_CHECK_FORBIDDEN : EXEC_CHECK_NONE;

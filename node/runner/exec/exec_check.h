@@ -45,6 +45,9 @@ struct exec_check {
 struct exec_check_subject exec_check_subject_of(const struct definition *definition, const char *node);
 const char *exec_check_search_path(const struct definition *definition); // returns the job's PATH
 
+// Searches for a program as the runner does. Returns false if it is certainly missing. Sets `path` to "" if
+// the location cannot be determined.
+bool exec_check_locate(const char *name, const char *search_path, char path[EXEC_CHECK_SIZE]);
 // Checks whether the program could be started. Paths that depend on the job's working directory are assumed
 // to be valid.
 void exec_check_find(const struct exec_check_subject *subject, const char *search_path,

@@ -63,6 +63,8 @@ struct proc_stat {
     struct descendants_process process;
     pid_t parent, session;
     size_t thread_count;
+    bool has_exited;
+    char name[DESCENDANTS_NAME_SIZE]; // printable ASCII
 };
 
 // Parses /proc/PID/stat. Returns a zeroed struct if the process has exited.
@@ -78,7 +80,15 @@ static struct proc_stat read_stat(long pid)
         sscanf(name_end, ") %*s %d %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %llu",
                &parent, &session, &thread_count, &start_ticks) != 4)
         return (struct proc_stat){0};
-    return (struct proc_stat){{(pid_t)pid, start_ticks}, parent, session, (size_t)thread_count};
+    struct proc_stat result = {.process = {(pid_t)pid, start_ticks},
+                               .parent = parent,
+                               .session = session,
+                               .thread_count = (size_t)thread_count,
+                               .has_exited = name_end[2] == 'Z'};
+    const char *name = text + strcspn(text, "(") + 1;
+    for (size_t i = 0; name + i < name_end && i + 1 < sizeof result.name; i++)
+        result.name[i] = (char)(name[i] >= ' ' && name[i] <= '~' ? name[i] : '?');
+    return result;
 }
 
 // Lists the children of `parent`, or all processes if `parent` is 0.
@@ -164,6 +174,35 @@ static bool is_adopted_from(const struct descendants_family *family, pid_t pid)
     struct run_id run;
     return !family->filter->is_tracked(family->filter->context, pid) && find_run(pid, &run) &&
            run_id_equal(&run, family->run);
+}
+
+static bool is_leftover(const struct descendants_family *family, const struct proc_stat *orphan,
+                        bool is_only_run)
+{
+    struct run_id run;
+    const pid_t pid = orphan->process.pid;
+    if (!pid || orphan->has_exited)
+        return false;
+    if (orphan->session == family->leader)
+        return true;
+    const bool has_run_id = find_run(pid, &run);
+    return (has_run_id ? run_id_equal(&run, family->run) : is_only_run) &&
+           !background_is_kept(pid, has_run_id);
+}
+
+void descendants_name_leftover(const struct descendants_family *family, bool is_only_run,
+                               char ret_name[DESCENDANTS_NAME_SIZE])
+{
+    struct pids pids = list_children();
+    ret_name[0] = '\0';
+    for (size_t i = 0; i < pids.count && !ret_name[0]; i++) {
+        if (family->filter->is_tracked(family->filter->context, pids.items[i]))
+            continue;
+        const struct proc_stat orphan = read_stat(pids.items[i]);
+        if (is_leftover(family, &orphan, is_only_run))
+            memcpy(ret_name, orphan.name, sizeof orphan.name);
+    }
+    free(pids.items);
 }
 
 static void add_process(struct descendants_list *list, const struct proc_stat *proc_stat)

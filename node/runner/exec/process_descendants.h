@@ -11,6 +11,8 @@
 
 #include "proto/base/ids.h"
 
+enum { DESCENDANTS_NAME_SIZE = 16 }; // size of a process name in the kernel
+
 // Makes this process a child subreaper. Call once at startup. Returns 0 or -errno.
 int descendants_adopt(void) WARN_UNUSED;
 
@@ -48,6 +50,12 @@ struct descendants_family {
     // Recognizes the main processes of other runs, so that the scan skips them
     const struct descendants_filter *filter;
 };
+
+// Sets `ret_name` to the name of a live process that the exited leader left behind, or to "". An orphan
+// without KATYDID_RUN in another session counts only if descendants_sweep would now kill it, that is, if
+// `is_only_run`.
+void descendants_name_leftover(const struct descendants_family *family, bool is_only_run,
+                               char ret_name[DESCENDANTS_NAME_SIZE]);
 
 // Scans /proc and appends the run's processes that are not yet in `list`, parents first: members of its
 // session, adopted processes with its run id, and their descendants. Returns false if none was added.

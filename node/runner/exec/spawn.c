@@ -17,10 +17,11 @@
 
 #include "node/os/file.h"
 #include "node/runner/exec/background_processes.h"
+#include "node/runner/exec/set_id_check.h"
 #include "proto/base/number_list.h"
 
 enum {
-    STACK_SIZE = 32 * 1024, // size of the stack that the child uses until exec
+    STACK_SIZE = 64 * 1024, // size of the stack that the child uses until exec
     FILE_COUNT = 1024,      // soft limit on a job's file descriptors
     UNSHARE = 1 << 1,       // CLOSE_RANGE_UNSHARE, which some C libraries lack
     IO_OF_PROCESS = 1,      // this and the next two are ioprio_set constants, which C libraries lack
@@ -58,6 +59,7 @@ struct child_state {
     int error;
     char first_line[64]; // first line of a program whose interpreter is missing
     struct exec_check exec_problem;
+    char set_id_program[EXEC_CHECK_SIZE];
 };
 
 // Disables the sanitizers, which do not know the stack that the child runs on.
@@ -267,6 +269,8 @@ IN_CHILD static bool check_program(struct child_state *child)
     const struct spawn_request *request = child->request;
     child->stage = STAGE_EXEC;
     exec_check_find(&request->subject, request->path, &child->exec_problem);
+    if (request->reports_set_id && !request->limits.may_gain)
+        set_id_check_find(request->argv, request->path, child->set_id_program);
     return !request->is_dry_run || fail(child, STAGE_DRY_RUN_DONE);
 }
 
@@ -453,6 +457,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     }
     ret_result->reason = explain(&child);
     ret_result->exec_problem = explain_program(&child);
+    memcpy(ret_result->set_id_program, child.set_id_program, sizeof child.set_id_program);
     return !child.has_failed;
 }
 

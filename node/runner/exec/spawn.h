@@ -52,6 +52,7 @@ struct spawn_request {
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
+    bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)
     bool is_dry_run; // the child only checks that the program could start, and exits instead of calling exec
 };
 
@@ -60,7 +61,8 @@ struct spawn_diagnosis {
     // reported no error, this instead names the last step that the child reached, which explains a child that
     // was killed before exec.
     struct reason reason;
-    struct reason exec_problem; // problem found by the executable check, or empty
+    struct reason exec_problem;           // problem found by the executable check, or empty
+    char set_id_program[EXEC_CHECK_SIZE]; // path found for `reports_set_id`, or ""
 };
 
 struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec

@@ -82,6 +82,7 @@ static void start_command(struct spawn_pool_item *item)
     done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &result);
     done->reason = result.reason;
     done->exec_problem = result.exec_problem;
+    memcpy(done->set_id_program, result.set_id_program, sizeof done->set_id_program);
     done->pid = done->is_started ? item->pid : 0;
 }
 
@@ -277,6 +278,7 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
         .limits = request->limits,
         .subject = request->subject,
+        .reports_set_id = request->reports_set_id,
         .is_dry_run = request->is_dry_run,
         .gets_own_program = request->gets_own_program};
     if (request->limits.cpus)

@@ -27,7 +27,8 @@ struct spawn_pool_result {
     bool is_started;
     pid_t pid;            // valid if is_started
     struct reason reason; // why the start failed; if the child was killed before exec, what it was blocked on
-    struct reason exec_problem; // problem found by the executable check, or empty
+    struct reason exec_problem;           // problem found by the executable check, or empty
+    char set_id_program[EXEC_CHECK_SIZE]; // see struct spawn_diagnosis
 };
 
 struct spawn_pool; // opaque; stays allocated while any of its threads runs

@@ -180,6 +180,7 @@ void processes_started(struct processes *processes, struct processes_run *run,
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
     run->script_error = done->exec_problem;
+    memcpy(run->set_id_program, done->set_id_program, sizeof run->set_id_program);
     add_pid(processes, run);
     if (run->is_frozen)
         processes_freeze_now(processes, run, now_ms);
@@ -258,6 +259,21 @@ static void collect_values(struct processes_run *run)
     }
 }
 
+// Adds to the reason of a command that ended by itself what the job's options kept it from doing. It may well
+// have succeeded: sendmail exits with 0 before the mail is delivered.
+static void explain_restrictions(struct processes_run *run, const struct processes_end *end)
+{
+    struct reason reason = {0};
+    if (run->cause != PROCESSES_NOT_STOPPED)
+        return;
+    reason_append(&reason, run->frame.reason);
+    if (run->set_id_program[0])
+        reason_append(&reason, reason_make(REASON_SET_ID_IGNORED, run->set_id_program).packed);
+    if (end->leftover[0])
+        reason_append(&reason, reason_make(REASON_LEFTOVER_KILLED, end->leftover).packed);
+    reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
+}
+
 static uint64_t milliseconds(struct timeval time)
 {
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
@@ -282,6 +298,7 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     set_outcome(run, end->status, &run->frame);
     collect_values(run);
     run_limits_report(&run->limits, &processes->shared, &run->frame);
+    explain_restrictions(run, end);
     if (processes_keeps_background(run))
         run_limits_release(&run->limits, &processes->shared);
     run_limits_deinit(&run->limits, &processes->shared);

@@ -76,6 +76,7 @@ struct processes_run {
     bool keeps_background; // the job has `background: keep` (background_processes.h)
     // Why the script that the job's shell command names cannot be executed, or empty
     struct reason script_error;
+    char set_id_program[EXEC_CHECK_SIZE]; // a set-id program that the command uses in vain, or ""
     // Private to supervised_processes.c and time_limit_kill_and_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
@@ -140,6 +141,8 @@ struct processes_end {
     struct rusage usage;
     int64_t wall_ms;
     uint64_t now_ms;
+    char
+        leftover[DESCENDANTS_NAME_SIZE]; // name of a process that the command left behind to be killed, or ""
 };
 void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end);
 // Adds the resource usage of a reaped orphan process to its run.

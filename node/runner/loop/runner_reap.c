@@ -34,9 +34,13 @@ static bool is_live(const void *context, const struct run_id *id)
 static void reap_run(struct runner *runner, struct processes_run *run)
 {
     struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
-    // Kill the process group before reaping its leader, while the group id cannot be reused.
-    if (!processes_keeps_background(run))
+    const struct descendants_filter filter = {.is_tracked = is_tracked, .context = runner};
+    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
+    if (!processes_keeps_background(run)) {
+        descendants_name_leftover(&family, runner->processes.live_count == 1, end.leftover);
+        // Kill the process group before reaping its leader, while the group id cannot be reused.
         kill(-run->pid, SIGKILL);
+    }
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
     if (!processes_close_silent(run))

@@ -57,7 +57,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .account = &check->user,
                                     .directory = definition->directory,
                                     .standard_input = input_of(check),
-                                    .gets_own_program = is_channel};
+                                    .gets_own_program = is_channel,
+                                    .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);

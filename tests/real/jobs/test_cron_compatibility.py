@@ -37,6 +37,31 @@ class CronCompatibility(fleet_case.FleetCase):
         killed = self.leave_behind(node, "killed")
         fleet.wait_until(lambda: not any(map(processes.is_running, killed)), 30, "the plain job's background processes are gone")
         self.assertEqual([processes.is_running(pid) for pid in kept], [True] * 6)
+        self.assertEqual([node.runs(name)[0]["reason_code"] for name in ("kept", "killed")], [None, "leftover_killed"])
+
+    def test_run_names_the_detached_process_that_was_killed(self):
+        node = self.fleet.first_node()
+        for number, prefix in enumerate(("", "setsid", "env -i setsid")):
+            node.add(f"job{number}", *NEVER, "--shell", f"{prefix} sleep 99 & until grep -qx sleep /proc/$!/comm; do :; done")
+            node.run("run", f"job{number}", "--wait")
+            self.assertEqual(node.runs(f"job{number}")[0]["reason_clauses"], [{"code": "leftover_killed", "process": "sleep"}])
+
+    @unittest.skipUnless(IS_ROOT, "needs root")
+    def test_run_names_the_setuid_program_that_had_no_effect(self):
+        node = self.fleet.first_node()
+        program, script = shutil.copy("/bin/true", self.fleet.path("sendmail")), self.fleet.path("report")
+        os.chown(program, 8, 8)
+        os.chmod(program, 0o4755)
+        with open(script, "w", encoding="utf-8") as file:
+            file.write("#!/bin/sh\nif true; then date | LANG=C sendmail root; fi\n")
+        os.chmod(script, 0o755)
+        for number, (is_named, *command) in enumerate((
+                (True, "--", program), (True, "--shell", "date|sendmail root"), (True, "--", script),
+                (False, "--shell", "echo sendmail # ; sendmail"), (False, "--privileges", "gain", "--", program))):
+            node.add(f"job{number}", *NEVER, "--env", f"PATH={self.fleet.folder}:/usr/bin:/bin", *command)
+            node.run("run", f"job{number}", "--wait")
+            self.assertEqual(node.runs(f"job{number}")[0]["reason_clauses"] or [],
+                             [{"code": "set_id_ignored", "path": program}] * is_named, command)
 
     def test_background_process_can_keep_writing_output(self):
         node = self.fleet.first_node()
