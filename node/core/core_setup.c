@@ -93,6 +93,7 @@ void core_free(struct core *core)
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
     retired_deinit(&core->ingest.retired);
+    departed_deinit(&core->ingest.departed);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
     member_events_deinit(&core->sources.member_events);

@@ -144,7 +144,8 @@ static void add_cancelled(struct doctor_context *doctor, const struct job_facts 
     const struct control_run *newest = NULL;
     size_t count = 0;
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++)
-        if (row->status == LEDGER_CANCELLED && !row->is_task && row->due_ms >= doctor->since_ms && !count++)
+        if (row->status == LEDGER_CANCELLED && !row->is_task &&
+            reason_code(row->reason) != REASON_JOB_DELETED && row->due_ms >= doctor->since_ms && !count++)
             newest = row;
     if (!newest)
         return;

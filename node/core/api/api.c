@@ -144,7 +144,7 @@ static void finish_query(struct api *api, struct answer *answer)
     if (api->self->now_ms >= answer->deadline_ms &&
         (answer->kind == CONTROL_JOBS || answer->kind == CONTROL_JOB))
         refresh_reports(api, answer);
-    if (settlement_on_reply(api->ingest, answer))
+    if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer))
         return;
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
         retired_on_reply(api->ingest, answer);

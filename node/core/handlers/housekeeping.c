@@ -130,6 +130,7 @@ static void start_round(struct core *core)
     poison_guard_tick(&core->schedule);
     clone_tick(core);
     retired_tick(&core->ingest);
+    departed_tick(&core->ingest);
     manual_runs_tick(&core->schedule);
     remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_INGEST_INGEST_H
 #define NODE_CORE_INGEST_INGEST_H
 
+#include "node/core/ingest/departed_claims.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/query/node_metrics.h"
@@ -26,6 +27,7 @@ struct ingest {
     struct takeovers *takeovers;
     struct retired_schedules retired;
     struct settlement settlement;
+    struct departed_claims departed;
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned
     size_t query_count, query_capacity;

@@ -282,8 +282,7 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         (void)open_add_range(job, &state, first_ms - 1, newest->key.due_ms - 1);
 }
 
-// Returns true if a node that is online did not answer the query.
-static bool is_incomplete(const struct ingest *ingest, const struct answer *answer)
+bool settlement_is_incomplete(const struct ingest *ingest, const struct answer *answer)
 {
     struct node_id id;
     for (size_t i = 0; i < answer->unreachable_count; i++)
@@ -304,7 +303,7 @@ bool settlement_on_reply(struct ingest *ingest, struct answer *answer)
     struct open_item *item =
         job && job->incarnation == query->incarnation ? open_find(job, &query->item) : NULL;
     if (item && may_settle(ingest, job) && query->return_count == ingest->fleet->contacts.return_count &&
-        !is_incomplete(ingest, answer)) {
+        !settlement_is_incomplete(ingest, answer)) {
         if (open_is_range(item))
             settle_range(ingest, job, item, answer);
         else

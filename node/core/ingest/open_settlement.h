@@ -38,5 +38,7 @@ struct settlement {
 void settlement_tick_job(struct ingest *ingest, struct job *job); // call once per second for each job
 // Handles a finished history query and frees `answer`. Returns false if the query belongs to another module.
 bool settlement_on_reply(struct ingest *ingest, struct answer *answer);
+// Returns true if a node that is online did not answer the history query.
+bool settlement_is_incomplete(const struct ingest *ingest, const struct answer *answer);
 
 #endif

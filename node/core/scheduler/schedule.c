@@ -162,8 +162,12 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
 
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
+    // A node on the other side of a partition may record these claims as lost. After a deletion they are
+    // cancelled, because that outranks `lost` and `skipped` does not.
+    const struct ledger_skip fields = {.status = job->row ? LEDGER_SKIPPED : LEDGER_CANCELLED,
+                                       .reason = reason};
     for (size_t i = 0; i < job->pending.count; i++)
-        schedule_skip(schedule, job, &job->pending.items[i], reason);
+        schedule_close_due(schedule, job, &job->pending.items[i].key, job->pending.items[i].step_ms, &fields);
     jobs_clear_pending(schedule->jobs, job);
     fanout_abandon(schedule, job, reason);
     coalesce_write_job(schedule->runs, job->name);

@@ -124,7 +124,7 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
 // suspended, and records an outcome for each.
 void schedule_expire(struct schedule *schedule, struct job *job);
 // Records all of the job's waiting attempts and unfinished fan-out runs as skipped. Used when the job is
-// deleted or is changed to a different kind of job.
+// deleted or is changed to a different kind of job. The attempts of a deleted job count as cancelled.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
 // Cancels the attempts for the due time that `run` belongs to. If `run` is NULL, cancels the attempts for all
 // of the job's due times that are in progress.

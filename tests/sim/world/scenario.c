@@ -12,6 +12,7 @@
 #include "proto/peer/message.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
+#include "tests/unit/support/support_trust.h"
 
 #include <string.h>
 #include <time.h>
@@ -81,6 +82,17 @@ void scenario_resume(struct sim_node *node, const char *name)
 void scenario_delete(struct sim_node *node, const char *name)
 {
     put(node, sim_job_delete(node->sim, name));
+}
+
+void scenario_expel(struct sim_node *at, const struct sim_node *node)
+{
+    struct sim *sim = at->sim;
+    struct sim_record record = {0};
+    struct authority_entry entry =
+        support_revoke((uint8_t)(SIM_FLEET_FIRST_SEED + node->index), (uint64_t)sim_wall_ms(sim) << 16);
+    record.id =
+        support_sign_entry(&sim->fleet->root, 2, &sim->fleet->records[1].id.hash, entry, &record.envelope);
+    assert_int_equal(sim_client_put(sim, at, record), SIM_PUT_ADDED);
 }
 
 void scenario_run_now(struct sim_node *node, const char *name)

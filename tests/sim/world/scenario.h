@@ -36,6 +36,7 @@ void scenario_admit(struct sim_node *node, size_t number);      // admits a late
 struct hash scenario_pause(struct sim_node *node, const char *name);
 void scenario_resume(struct sim_node *node, const char *name);
 void scenario_delete(struct sim_node *node, const char *name);
+void scenario_expel(struct sim_node *at, const struct sim_node *node); // once per fleet
 void scenario_run_now(struct sim_node *node, const char *name);
 void scenario_cancel(struct sim_node *node, const char *name);
 

@@ -513,17 +513,6 @@ static void deleted_jobs_leave_no_promise(void **state)
     scenario_end(sim);
 }
 
-static void expel(struct sim_node *at, const struct sim_node *node)
-{
-    struct sim *sim = at->sim;
-    struct sim_record record = {0};
-    struct authority_entry entry =
-        support_revoke((uint8_t)(SIM_FLEET_FIRST_SEED + node->index), (uint64_t)sim_wall_ms(sim) << 16);
-    record.id =
-        support_sign_entry(&sim->fleet->root, 2, &sim->fleet->records[1].id.hash, entry, &record.envelope);
-    assert_int_equal(sim_client_put(sim, at, record), SIM_PUT_ADDED);
-}
-
 // The owner claims due times but runs nothing, which only an operator can detect. Expelling it voids its
 // claims.
 static void claims_of_expelled_owner_are_released_at_once(void **state)
@@ -539,7 +528,7 @@ static void claims_of_expelled_owner_are_released_at_once(void **state)
     TO_ALL(&fixture, node)
     sim_malicious_claim(expelled, node, &claim);
     sim_run(fixture.sim, 100);
-    expel(fixture.successor, expelled);
+    scenario_expel(fixture.successor, expelled);
     sim_run(fixture.sim, SECONDS(5));
     assert_int_equal(jobs_find(&fixture.successor->core->jobs, JOB)->ownership.role, OWNER_STATE_OWNER);
     assert_int_equal(count_rows(fixture.successor, "SELECT COUNT(*) FROM meta WHERE key LIKE 'member/%'"),
@@ -564,7 +553,7 @@ static void claims_of_expelled_node_end_as_lost(void **state)
     scenario_define(sim->nodes[0], &pinned);
     scenario_until(sim, "2026-09-22 10:01:59");
     sim_node_power_cut(sim->nodes[2]);
-    expel(sim->nodes[0], sim->nodes[2]);
+    scenario_expel(sim->nodes[0], sim->nodes[2]);
     sim_run(sim, MINUTES(3));
     for (size_t i = 0; i < 2; i++) {
         size_t rows[LEDGER_OK + 1] = {0};

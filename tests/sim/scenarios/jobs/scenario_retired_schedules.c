@@ -205,6 +205,78 @@ static void delete_with_live_owner_writes_no_extra_records(void **state)
     scenario_end(sim);
 }
 
+static void count_row(const struct control_reply *reply, void *context)
+{
+    if (reply->kind == CONTROL_REPLY_RUN)
+        ((size_t *)context)[reply->is.run.status]++;
+}
+
+static size_t count_rows(struct sim_node *node, enum ledger_status status)
+{
+    size_t rows[LEDGER_OK + 1] = {0};
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/tick", .limit = 1000},
+                     count_row, rows);
+    return rows[status];
+}
+
+// The isolated node takes the job over, and finds claims that the old owner gave up because of the deletion.
+static void deletion_during_a_partition_leaves_nothing_open_or_lost(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 71; seed <= 76; seed++) {
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+        sim->check->propagation_ms = MINUTES(2);
+        scenario_define(sim->nodes[0], &tick);
+        sim_run(sim, SECONDS(40) + sim_random(sim, 5000));
+        const unsigned isolated = 1U << seed % 3;
+        scenario_partition(sim, isolated, 7 & ~isolated);
+        sim_run(sim, SECONDS(1));
+        scenario_delete(sim->nodes[(seed + 1) % 3], "tick");
+        sim_run(sim, SECONDS(seed <= 73 ? 11 : 40));
+        sim_net_heal_all(sim);
+        sim_run(sim, SECONDS(20));
+        for (size_t i = 0; i < 3; i++)
+            assert_int_equal(count_rows(sim->nodes[i], LEDGER_OPEN) + count_rows(sim->nodes[i], LEDGER_LOST),
+                             0);
+        scenario_end(sim);
+    }
+}
+
+// A job that runs on every node has no owner that could close the claims of another node.
+static void claims_of_a_departed_node_are_closed(void **state)
+{
+    enum { EXPELLED, DELETED_AND_EXPELLED, EXPELLED_AND_RESTARTED, OFFLINE_FOR_A_DAY, CASE_COUNT };
+    const struct sim_job each = {
+        .name = "tick", .every_ms = HOURS(12), .spread = DEFINITION_SPREAD_ALL, .work = {"for=60000"}};
+    (void)state;
+    for (uint64_t kind = 0; kind < CASE_COUNT; kind++) {
+        struct sim *sim = scenario_begin(81 + kind, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &each);
+        scenario_run_now(sim->nodes[0], "tick");
+        sim_run(sim, SECONDS(10));
+        sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, MINUTES(2));
+        if (kind == DELETED_AND_EXPELLED)
+            scenario_delete(sim->nodes[0], "tick");
+        assert_int_equal(count_rows(sim->nodes[0], LEDGER_OPEN), 1);
+        if (kind == OFFLINE_FOR_A_DAY)
+            sim_run(sim, HOURS(24));
+        else
+            scenario_expel(sim->nodes[0], sim->nodes[2]);
+        sim_run(sim, SECONDS(3));
+        for (size_t i = 0; kind == EXPELLED_AND_RESTARTED && i < 2; i++) {
+            sim_node_kill(sim->nodes[i]);
+            sim_node_start(sim->nodes[i]);
+        }
+        sim_run(sim, SECONDS(40));
+        for (size_t i = 0; i < 2; i++) {
+            assert_int_equal(count_rows(sim->nodes[i], LEDGER_OPEN), 0);
+            assert_int_equal(count_rows(sim->nodes[i], LEDGER_LOST), 1);
+        }
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +287,8 @@ int main(void)
         cmocka_unit_test(the_next_replica_settles_when_the_first_dies_too),
         cmocka_unit_test(fleet_offline_after_delete_settles_it_later),
         cmocka_unit_test(returning_node_closes_its_per_node_due_times),
+        cmocka_unit_test(deletion_during_a_partition_leaves_nothing_open_or_lost),
+        cmocka_unit_test(claims_of_a_departed_node_are_closed),
         cmocka_unit_test(delete_with_live_owner_writes_no_extra_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -152,14 +152,14 @@ static void paused_job_is_suspended_until_resumed(void **state)
     assert_null(job->suspension);
 }
 
-static void deleting_a_job_skips_its_pending_starts(void **state)
+static void deleting_a_job_cancels_its_pending_starts(void **state)
 {
     (void)state;
     (void)defined_and_claimed();
     assert_null(ingest(support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000)));
     const struct ledger_writer *writer = &core->ledger.writer;
     assert_int_equal(writer->skip_count, 1);
-    assert_int_equal(writer->skips[0].status, LEDGER_SKIPPED);
+    assert_int_equal(writer->skips[0].status, LEDGER_CANCELLED);
     assert_string_equal(reason_text(writer->skips[0].reason).text, "the job was deleted");
     struct definition again = version(1);
     again.incarnation = 3;
@@ -210,7 +210,7 @@ int main(void)
         SUPPORT_CORE_TEST(future_signing_time_does_not_delay_the_schedule),
         SUPPORT_CORE_TEST(unsupported_features_are_denied),
         SUPPORT_CORE_TEST(paused_job_is_suspended_until_resumed),
-        SUPPORT_CORE_TEST(deleting_a_job_skips_its_pending_starts),
+        SUPPORT_CORE_TEST(deleting_a_job_cancels_its_pending_starts),
         SUPPORT_CORE_TEST(new_incarnation_inherits_no_state),
         SUPPORT_CORE_TEST(restored_incarnation_regains_its_active_runs),
     };
