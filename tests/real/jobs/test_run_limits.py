@@ -76,7 +76,8 @@ class Limits(SandboxCase):
     def test_process_limit_is_enforced_or_reported_as_unsupported(self):
         if os.geteuid() == 0 and not self.offers("process count by cgroup"):
             answer = self.run_job("free", "--process-limit", "10", "--shell", SWARM)
-            self.assertEqual(answer["reason"], "process limit not enforced: no cgroup is available")
+            self.assertEqual([clause["code"] for clause in answer["reason_clauses"]],
+                             ["process_limit_not_enforced", "leftover_killed"])
         if not self.offers("process count by cgroup") and os.geteuid() != 0:
             self.skipTest("the rlimit also counts this user's other processes")
         user = ("--user", "daemon") if os.geteuid() == 0 else ()
