@@ -306,7 +306,8 @@ static int64_t deadline_ms(const struct fanout *fanout)
         return event->expires_ms;
     if (request)
         return request->body.not_after_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
-    if (attempts_is_event(key) && fanout->version->triggers[key->trigger].kind == DEFINITION_EVENT)
+    if (attempts_is_event(key) && key->trigger < fanout->version->trigger_count &&
+        fanout->version->triggers[key->trigger].kind == DEFINITION_EVENT)
         return MIN_OF(until_ms, self->wall_ms - 1); // the event has expired
     if (has_time && key->trigger < job->trigger_count && run_version_is_of_schedule(job, key) &&
         job->triggers[key->trigger].compiled) {
