@@ -181,6 +181,15 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
 
 // --- pinning and offering ---
 
+// Returns true if this node passes the result on. Every node holds the results of a per-node join, so only
+// their signer does. A node's own task concerns no other node.
+static bool is_offered(const struct trigger_sources *sources, const struct job *job,
+                       const struct completions_item *item)
+{
+    return item && node_id_is_zero(&item->occurrence.target) &&
+           (!job->spec.is_per_node || node_id_equal(&item->signer, &sources->self->id));
+}
+
 // Offers the results of the newest keys to the join's owner and replicas, if those have changed. A node that
 // has just started waits, so that peers which start with it read these results from their own disks first.
 static void offer(struct trigger_sources *sources, const struct job *job, struct trigger_join *join,
@@ -192,7 +201,7 @@ static void offer(struct trigger_sources *sources, const struct job *job, struct
         return;
     for (size_t i = 0; i < MIN_OF(count, (size_t)JOINS_NEWEST_COUNT); i++)
         for (size_t k = 0; k < LIMIT_UPSTREAM_COUNT_MAX; k++)
-            if (groups[i].first[k])
+            if (is_offered(sources, job, groups[i].first[k]))
                 items[item_count++] = groups[i].first[k];
     if (item_count)
         completions_hand_over(sources, job, items, item_count, &join->offered);
