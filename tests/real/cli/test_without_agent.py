@@ -46,7 +46,7 @@ class Offline(unittest.TestCase):
     def test_check_explains_each_trigger_in_words(self):
         output = self.run_cli("check", self.write("jobs.yaml", JOBS)).stdout
         for line in ("at 02:30 every day, Europe/Berlin", "on the last Friday of the month", "every 15 minutes",
-                     "when early and last-friday have all ended for the same due time",
+                     "when early and last-friday have all ended, once per window; a window starts at 18:00 on the last Friday",
                      "emits the event usb/*, after a quiet period of 10 seconds",
                      "only the first 12 due times", "skipped for 10 hours from 08:00 on weekdays",
                      "5 jobs, all fine"):
