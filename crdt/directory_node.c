@@ -68,6 +68,27 @@ static const struct directory_record *find_admission(const struct directory_node
     return record && record->kind == ENVELOPE_ADMISSION ? record : NULL;
 }
 
+int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted)
+{
+    const struct directory_record *admission = find_admission(node);
+    bool had_labels = !admission || labels_cover(&admission->invite->body.invite.labels, wanted);
+    bool has_labels = had_labels;
+    int64_t since_ms = 0, before_ms = 0;
+    uint64_t serial = 0;
+    for (const struct directory_record *record = node->records; record; record = record->next) {
+        if (!record->is_applied)
+            continue;
+        if (record->body.node.serial != serial) { // of concurrent records, only the last counts
+            serial = record->body.node.serial;
+            had_labels = has_labels;
+            before_ms = since_ms;
+        }
+        has_labels = labels_cover(&record->body.node.labels, wanted);
+        since_ms = had_labels ? before_ms : record->body.node.at_ms;
+    }
+    return since_ms;
+}
+
 // Returns true if the operator who signed `record` is allowed to manage a node that has these labels.
 static bool may_modify(const struct authority_log *log, const struct directory_record *record,
                        const struct labels *labels)
@@ -115,7 +136,7 @@ static void apply_node_records(struct directory_node *node, const struct authori
     uint64_t serial = 0;
     node->is_expelled = node->is_purged = false;
     for (struct directory_record *record = node->records; record; record = record->next) {
-        record->is_expelling = false;
+        record->is_expelling = record->is_applied = false;
         if (record->kind != ENVELOPE_NODE)
             continue;
         if (record->body.node.serial != serial) {
@@ -126,7 +147,7 @@ static void apply_node_records(struct directory_node *node, const struct authori
         if (has_before && !may_modify(log, record, &before))
             continue;
         apply_node_record(node, record);
-        has_labels = true;
+        has_labels = record->is_applied = true;
         record->is_expelling = record->body.node.is_expelled;
         node->is_expelled |= record->is_expelling;
         node->is_purged |= record->body.node.is_purged;

@@ -40,6 +40,9 @@ const struct directory_record *directory_node_find_record(const struct directory
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
+// Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if
+// it has had them from the start. The node must have them now.
+int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted);
 // Recomputes all fields except `id` and `key` from the signed records about the node. At least one of those
 // records must make it a member (an admission or an operator-signed node record).
 void directory_node_update(struct directory_node *node, const struct authority_log *log);

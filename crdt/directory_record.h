@@ -30,6 +30,7 @@ struct directory_record {
     uint8_t kind;           // enum envelope_kind
     bool is_live;           // valid under the current authority log and not superseded
     bool is_expelling;      // this record expels the node `subject`, and its signer was allowed to do so
+    bool is_applied;        // a node record whose signer was allowed to manage the node `subject`
     uint8_t envelope[];     // the signed bytes as received
 };
 

@@ -8,6 +8,7 @@ static const struct command_option RUNS[] = {
     {"since", "TIME", .help = "show only runs that were due since this time, like 2h or yesterday 12:00"},
     {"limit", "N", .help = "maximum number of rows", .default_text = "20"},
     {"failed", NULL, .help = "show only runs that did not succeed"},
+    {"node", "NAME", .help = "show only the runs and tasks on this node; searches the last 2000 due times"},
     {"duplicates", NULL,
      .help = "show only due times that ran more than once, with all their runs; searches the last 2000 due "
              "times, or --limit"},
@@ -34,6 +35,8 @@ static const struct command_option TIMELINE[] = {
 
 static const struct command_option LOGS[] = {
     {"follow", NULL, .help = "keep printing output until the run ends"},
+    {"node", "NAME", .help = "print the last run, or its task, on this node"},
+    {"failed", NULL, .help = "print the last run that did not succeed, and only its tasks that did not"},
     {"raw", NULL, .help = "print the bytes unchanged, including terminal control sequences"},
 };
 
@@ -91,7 +94,9 @@ static const struct command COMMANDS[] = {
     COMMAND("timeline", commands_timeline, "", 0, 0, "draw a chart of runs and waiting time on each node",
             .example = "timeline --since 10m", COMMAND_OPTIONS(TIMELINE)),
     COMMAND("logs", commands_logs, "RUN|JOB", 1, 1, "print the output of a run, or of a job's last run",
-            .example = "logs backup --follow", COMMAND_OPTIONS(LOGS)),
+            .example = "logs backup --follow", COMMAND_OPTIONS(LOGS),
+            .details =
+                "Of a run on several nodes, prints the nodes where it failed, or all if it failed nowhere."),
     COMMAND("why", commands_why, "JOB [TIME]", 1, 2, "explain what happened to a due time of a job",
             .example = "why backup \"sun 02:30\"", COMMAND_OPTIONS(WHY),
             .details = "Without TIME, explains the most recent due time."),

@@ -128,6 +128,8 @@ void history_row(struct history *history, const struct event_row *row, const str
 {
     uint64_t holder = bit_of(history, source);
     struct row_run named;
+    if (row_is_summary(row)) // the history shows the tasks themselves, which may be more recent
+        return;
     for (uint32_t i = 0; row_run(row, i, &named); i++) {
         struct history_item *due = due_of(history, row_occurrence(row), named.due_ms, 1);
         struct history_run *run = run_of(due, &named);
@@ -180,9 +182,16 @@ static int by_parent(const void *a, const void *b)
     return order ? order : memcmp(&left->key.target, &right->key.target, sizeof left->key.target);
 }
 
-static void group_tasks(struct history *history)
+bool history_is_same_run(const struct history_item *a, const struct history_item *b)
+{
+    return compare_parent(a, b) == 0;
+}
+
+void history_sort_by_run(struct history *history)
 {
     struct history_item *parent = NULL;
+    if (!history->count)
+        return;
     qsort(history->items, history->count, sizeof *history->items, by_parent);
     for (struct history_item *due = history->items; due < history->items + history->count; due++) {
         bool has_target = !node_id_is_zero(&due->key.target);
@@ -191,7 +200,7 @@ static void group_tasks(struct history *history)
         if (due->is_task) {
             due->parent_ms = own_time_ms(parent);
             parent->task_count++;
-        } else if (!has_target && due->run_count) {
+        } else if (!has_target && (due->run_count || due->is_derived)) {
             parent = due;
         }
     }
@@ -203,7 +212,7 @@ static int64_t task_rank(const struct history_item *due)
 {
     if (!due->is_task || spread_task_of(&due->key.target).number)
         return due->task_count ? -1 : 0;
-    return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
+    return due->is_derived ? INT64_MAX : due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
 
 static int newest_first(const void *a, const void *b)
@@ -224,7 +233,7 @@ void history_sort(struct history *history)
 {
     if (!history->count)
         return;
-    group_tasks(history);
+    history_sort_by_run(history);
     qsort(history->items, history->count, sizeof *history->items, newest_first);
 }
 

@@ -53,6 +53,7 @@ struct history_item {
     uint64_t count;      // number of due times that the row covers
     int64_t at_ms;
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
+    bool is_derived;       // no record stands behind this row (history_node_runs.h)
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
@@ -73,6 +74,10 @@ void history_deinit(struct history *history);
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
 // Sorts the rows newest first, with the tasks of a fan-out run directly after that run.
 void history_sort(struct history *history);
+// Like history_sort(), but the runs are in no useful order.
+void history_sort_by_run(struct history *history);
+// Returns true if the rows differ at most in their targets, as a run and its tasks do.
+bool history_is_same_run(const struct history_item *a, const struct history_item *b);
 
 // --- ranges: several due times covered by one skip record (history_range.c) ---
 
@@ -89,6 +94,10 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
 // last of them is in the window.
 void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
                   int64_t after_ms, int64_t until_ms);
+// Cuts the due times of the rows from index `first` on out of every range, whatever its target, so that each
+// has a row of its own.
+void history_isolate(struct history *history, size_t first, history_find_trigger *find_trigger,
+                     const void *context);
 typedef bool history_filter(const void *context, const struct history_item *due);
 // Removes the rows for which `is_kept` returns false.
 void history_keep(struct history *history, history_filter *is_kept, const void *context);
@@ -100,6 +109,8 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
 
 // Returns the due time of the row or, if it has none, the time of its first claim.
 int64_t history_time_ms(const struct history_item *due);
+// Returns true if the row's due times were all skipped without a start.
+bool history_never_ran(const struct history_item *due);
 // Returns true if the row's last attempt was assigned to a node but has no result.
 bool history_has_open_attempt(const struct history_item *due);
 // Returns the attempt that decides the outcome, or NULL if there is only a skip record.

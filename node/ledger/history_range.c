@@ -210,6 +210,45 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
     remove_marked(history);
 }
 
+// Returns the due times of the rows in [first, end) that `range` covers on its own target, sorted.
+static struct span *find_isolated(const struct history_item *first, const struct history_item *end,
+                                  struct history_item range, size_t *ret_count)
+{
+    struct span *spans = NULL;
+    size_t capacity = 0;
+    *ret_count = 0;
+    for (const struct history_item *row = first; row < end; row++) {
+        range.key.target = row->key.target;
+        if (hash_is_zero(&row->key.cause) && overlap(row, &range))
+            *APPEND(spans, *ret_count, capacity) = (struct span){row->key.due_ms, row->key.due_ms};
+    }
+    if (*ret_count)
+        qsort(spans, *ret_count, sizeof *spans, sorted_by_int64);
+    return spans;
+}
+
+void history_isolate(struct history *history, size_t first, history_find_trigger *find_trigger,
+                     const void *context)
+{
+    const size_t end = history->count;
+    for (size_t i = 0; i < first; i++) {
+        const struct history_item range = history->items[i];
+        struct series series;
+        size_t count = 0;
+        if (range.count == 1 || !find_series(&range, find_trigger(context, &range), &series))
+            continue;
+        AUTO_FREE struct span *spans =
+            find_isolated(history->items + first, history->items + end, range, &count);
+        if (!count)
+            continue;
+        add_pieces(history, &range, &series, spans, count);
+        for (size_t k = 0; k < count; k++)
+            add_piece(history, &range, &spans[k], 1);
+        history->items[i].count = 0;
+    }
+    remove_marked(history);
+}
+
 static void drop_runs(struct history_item *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
@@ -263,7 +302,7 @@ static int by_series(const void *a, const void *b)
     return order ? order : attempts_key_compare(&left->key, &right->key);
 }
 
-static bool never_ran(const struct history_item *due)
+bool history_never_ran(const struct history_item *due)
 {
     bool ran = due->skip == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
                due->is_task || due->task_count;
@@ -317,8 +356,9 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
     qsort(history->items, history->count, sizeof *history->items, by_series);
     for (size_t i = 1; i < history->count; i++) {
         struct history_item *range = &history->items[kept], *due = &history->items[i];
-        bool can_merge = never_ran(range) && never_ran(due) && compare_series(range, due) == 0 &&
-                         range->skip == due->skip && strcmp(reason_of(range), reason_of(due)) == 0 &&
+        bool can_merge = history_never_ran(range) && history_never_ran(due) &&
+                         compare_series(range, due) == 0 && range->skip == due->skip &&
+                         strcmp(reason_of(range), reason_of(due)) == 0 &&
                          are_adjacent(range, due, find_trigger(context, due));
         if (can_merge)
             extend_range(range, due);

@@ -57,6 +57,11 @@ struct ledger_root row_root(const struct event_row *row)
                           row_occurrence(row)->due_ms);
 }
 
+bool row_is_summary(const struct event_row *row)
+{
+    return row->kind == EVENT_ROW_RESULT && row->is.result.is_summary;
+}
+
 const char *row_job(const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
@@ -124,6 +129,33 @@ bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret)
         ret->id = run_id_of(&id, &ret->executor, ret->generation, ret->attempt);
     }
     return true;
+}
+
+bool row_single(const struct event_row *row, uint32_t position, struct event_row *ret)
+{
+    struct row_run run;
+    const bool is_range = row->kind == EVENT_ROW_RESULT && row->is.result.count > 1;
+    if (is_range ? !row_run(row, position, &run) : position > 0)
+        return false;
+    *ret = *row;
+    if (!is_range)
+        return true;
+    struct ledger_result *single = &ret->is.result;
+    single->occurrence.due_ms = run.due_ms;
+    single->run = run.id;
+    single->started_ms = ledger_result_started_ms(&row->is.result, position);
+    single->ended_ms = ledger_result_ended_ms(&row->is.result, position);
+    single->count = 1;
+    single->step_ms = 0;
+    single->late_ms = single->took_ms = NULL;
+    return true;
+}
+
+struct occurrence_id row_run_occurrence(const struct event_row *row)
+{
+    struct ledger_occurrence run = *row_occurrence(row);
+    run.target = (struct node_id){{0}};
+    return occurrence_id_of(&run);
 }
 
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id)

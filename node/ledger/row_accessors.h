@@ -46,6 +46,7 @@ const char *row_job(const struct event_row *row);
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 // Returns the root of a result or skip record, or of the first run if it covers several.
 struct ledger_root row_root(const struct event_row *row);
+bool row_is_summary(const struct event_row *row);     // see struct ledger_result
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);
@@ -55,6 +56,11 @@ enum ledger_status row_status(const struct event_row *row);
 // Gets the run for due time number `index` of a claim or result. Only the first run id is stored; the others
 // are derived. Returns false if `index` is out of range or the row is of another kind.
 bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret);
+// Gets run number `position` of a result as a result of its own. A skip record counts as one run, whatever it
+// covers. Returns false if `position` is out of range.
+bool row_single(const struct event_row *row, uint32_t position, struct event_row *ret);
+// Returns the id of the row's run, which all tasks of that run share.
+struct occurrence_id row_run_occurrence(const struct event_row *row);
 // Defines the order of an occurrence's runs: by attempt number, then by run id.
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id);
 

@@ -170,6 +170,7 @@ static void item(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->upstream_index, 1);
     WIRE_NUMBER(wire, frame->index, 2);
+    WIRE_NUMBER(wire, frame->position, 2);
     wire_check(wire, frame->upstream_index < LIMIT_UPSTREAM_COUNT_MAX &&
                          frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
 }

@@ -164,6 +164,7 @@ struct frame {
     struct hash cause;
     uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
+    uint16_t position; // in a PROOF frame: which run is meant, if that item covers several
     // RECORD_ACK: the record was accepted. FILE_SETTLED: the files need no further run.
     bool ok;
     enum frame_batch batch; // in a FILE_CHANGED frame

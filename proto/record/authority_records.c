@@ -197,6 +197,7 @@ static const struct codec_field NODE_FIELDS[] = {
     CODEC_NUMBER(7, struct node_record, serial, 1, INT64_MAX),
     CODEC_COUNTER(8, struct node_record, authority_number),
     CODEC_ANY(9, struct node_record, is_expelled),
+    CODEC_INSTANT(200, struct node_record, at_ms),
     CODEC_BYTES(10, struct node_record, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
     CODEC_ANY(11, struct node_record, is_purged),
 };

@@ -129,6 +129,7 @@ struct node_record { // envelope kind 0x13, signed by an operator
     const char *const *roles;
     size_t role_count;
     uint64_t serial; // >= 1
+    int64_t at_ms;   // wall time of signing, which dates the labels that the record adds; 0 if unknown
     uint64_t authority_number;
     bool is_expelled; // the node is expelled from the fleet; no later record can undo this
     bool is_purged;   // the node is expelled, and the run history that it signed is discarded

@@ -276,6 +276,7 @@ static const struct codec_field FIELDS[] = {
 
     CONDITIONS_ROW(90, struct definition, when),
     CODEC_LABELS(51, struct definition, where),
+    CODEC_STAMP(200, struct definition, nodes_since),
     CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
                 LIMIT_NAME_SIZE_MAX),
     CODEC_STAMP(152, struct definition, retry_since),
@@ -393,6 +394,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->version = of->version;
     definition->stamp = of->stamp;
     definition->edited_from = of->edited_from;
+    definition->nodes_since = of->nodes_since;
     definition->settles = of->settles;
     definition->settle_count = of->settle_count;
     definition->replaced = of->replaced;

@@ -175,6 +175,7 @@ struct definition {
     // The earlier versions under which runs that were already due may finish, newest first
     const struct definition_replaced *replaced;
     size_t replaced_count;
+    uint64_t nodes_since;      // timestamp of the last edit that changed which nodes are selected, or 0
     uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried

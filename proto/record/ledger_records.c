@@ -288,6 +288,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_COUNT(12, struct ledger_result, count),
     CODEC_SPAN(13, struct ledger_result, step_ms),
     CODEC_COUNTER(14, struct ledger_result, generation),
+    CODEC_ANY(200, struct ledger_result, is_summary),
     CODEC_ID(15, struct ledger_result, definition),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),

@@ -130,6 +130,9 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     const uint32_t *took_ms;
     uint64_t generation;
     struct hash definition;
+    // The result of a whole run of a per-node job, written by a replica for downstream jobs alone. Its target
+    // is zero, and it belongs to no attempt (node/core/api/api_summaries.c).
+    bool is_summary;
     struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
 };
 // Returns the claim's index-th due time.

@@ -22,15 +22,14 @@ static void copy_newest(struct last_run *last, const struct control_run *row)
     snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
 }
 
-// Fetches details of the job's latest failure. When counting failures, runs that were due at the same time
-// and failed on several nodes count as one.
+// Fetches details of the job's latest failure. Of a run on every node, these are the details of the first
+// node that failed.
 struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms)
 {
     struct last_run last = {0};
     struct control_reply reply;
     size_t row_count = 0;
-    int64_t counted_ms = 0;
-    bool is_over = false;
+    bool is_over = false, wants_task = false;
     if (clock_now_ms() > until_ms)
         return last;
     client_send(client,
@@ -39,13 +38,16 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
         const struct control_run *row = &reply.is.run;
         row_count += !row->is_task;
         is_over |= last.count && !row->is_task && row->status == LEDGER_OK;
-        if (is_over || row->is_task || row->due_ms == counted_ms ||
-            !jobs_is_failure(&(struct job_last){row->due_ms, row->status}))
+        bool has_failed = jobs_is_failure(&(struct job_last){row->due_ms, row->status});
+        if (row->is_task && wants_task && has_failed)
+            copy_newest(&last, row);
+        wants_task &= row->is_task && !has_failed;
+        if (is_over || row->is_task || !(has_failed || (row->failed_count && !row->has_run)))
             continue;
+        wants_task = !last.count && !row->has_run;
         if (!last.count)
             copy_newest(&last, row);
         last.count += MAX_OF(row->count, (uint64_t)1);
-        counted_ms = row->due_ms;
     }
     last.has_more = !is_over && row_count == LAST_RUN_ROWS_MAX;
     return last;

@@ -5,6 +5,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "proto/base/text.h"
 #include "proto/base/typo_suggestion.h"
 #include "proto/record/record_batch_framing.h"
@@ -175,6 +176,7 @@ struct node_record nodes_record(const struct session *session, const struct dire
                                  .roles = node->roles,
                                  .role_count = node->role_count,
                                  .serial = node->serial + 1,
+                                 .at_ms = clock_wall_ms(),
                                  .authority_number = session->signer.authority_number};
     memcpy(record.name, node->name, strlen(node->name) + 1);
     memcpy(record.salt, node->salt, sizeof record.salt);

@@ -2,6 +2,8 @@
 
 #include "crdt/hlc_stamp.h"
 
+#include <string.h>
+
 void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base)
 {
     struct definition_trigger *triggers = job->triggers;
@@ -40,6 +42,7 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->stamp = stamp;
     definition->edited_from = (struct hash){0};
     definition->replaced_count = 0;
+    definition->nodes_since = 0;
     definition->schedule_version = 1;
     definition->since = stamp;
     definition->retry_since = 0;
@@ -51,6 +54,15 @@ static bool tries_more(const struct definition *definition, const struct definit
            (definition->on_lost == DEFINITION_ON_LOST_RERUN && before->on_lost != DEFINITION_ON_LOST_RERUN);
 }
 
+static bool selects_same_nodes(const struct definition *a, const struct definition *b)
+{
+    bool is_same = strcmp(a->node, b->node) == 0 && a->where.count == b->where.count &&
+                   labels_cover(&a->where, &b->where) && a->not_node_count == b->not_node_count;
+    for (size_t i = 0; is_same && i < a->not_node_count; i++)
+        is_same = strcmp(a->not_nodes[i], b->not_nodes[i]) == 0;
+    return is_same;
+}
+
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp)
 {
     const struct definition *before = base->definition;
@@ -60,6 +72,7 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->version = before->version + 1;
     definition->stamp = stamp;
     definition->edited_from = base->id;
+    definition->nodes_since = selects_same_nodes(definition, before) ? before->nodes_since : stamp;
     definition->settles = base->settles;
     definition->settle_count = base->settle_count;
     definition->replaced = base->replaced;

@@ -1,7 +1,6 @@
 #include "node/cli/output/task_rows.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
@@ -19,17 +18,6 @@ void task_rows_add(struct task_rows *tasks, const struct control_run *row)
                             &copy->reason, &copy->trigger_text, &copy->task_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         *texts[i] = arena_text(&tasks->texts, bytes_of_text(*texts[i]));
-}
-
-static int compare_nodes(const void *a, const void *b)
-{
-    return strcmp(((const struct control_run *)a)->node, ((const struct control_run *)b)->node);
-}
-
-void task_rows_sort(struct task_rows *tasks)
-{
-    if (tasks->count)
-        qsort(tasks->rows, tasks->count, sizeof *tasks->rows, compare_nodes);
 }
 
 void task_rows_deinit(struct task_rows *tasks)

@@ -13,7 +13,6 @@ struct task_rows {            // a zeroed struct is empty
 };
 
 void task_rows_add(struct task_rows *tasks, const struct control_run *row);
-void task_rows_sort(struct task_rows *tasks); // Sorts the tasks by node name.
 void task_rows_deinit(struct task_rows *tasks);
 
 // Prints the tasks as a table, or nothing if there are none.

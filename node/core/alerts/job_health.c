@@ -100,7 +100,7 @@ void health_apply(struct trigger_sources *sources, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     struct job *job = jobs_find(sources->jobs, of->job);
-    if (!job || !job->row || job->incarnation != of->incarnation)
+    if (!job || !job->row || job->incarnation != of->incarnation || row_is_summary(row))
         return;
     const struct node_id target = jobs_target(sources->jobs, job);
     const struct job_last end = {time_of(row),

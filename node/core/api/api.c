@@ -102,6 +102,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_event_log_row(answer, &row->is.log_entry);
     else if (row->kind == EVENT_ROW_LOG_ENTRY)
         api_why_row(answer, row);
+    else if (row_is_summary(row))
+        api_summaries_row(api, answer, row);
     else if (answer->page && row_occurrence(row))
         history_page_row(answer->page, row, source);
     else
@@ -144,7 +146,8 @@ static void finish_query(struct api *api, struct answer *answer)
     if (api->self->now_ms >= answer->deadline_ms &&
         (answer->kind == CONTROL_JOBS || answer->kind == CONTROL_JOB))
         refresh_reports(api, answer);
-    if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer))
+    if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer) ||
+        api_summaries_done(api, answer))
         return;
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
         retired_on_reply(api->ingest, answer);
@@ -204,6 +207,7 @@ void api_tick(struct api *api)
         if (MORE[answer->stage])
             MORE[answer->stage](api, answer);
     }
+    api_summaries_tick(api);
 }
 
 void api_settled(struct api *api)

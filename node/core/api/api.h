@@ -8,6 +8,7 @@
 
 #include "node/calendar/text/trigger_text.h"
 #include "node/core/job/jobs.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/local/control_protocol.h"
 
 struct answer;
@@ -124,10 +125,17 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 void api_wait_done(struct api *api, struct answer *answer);
 // Checks whether the manual run that a client is waiting for has finished
 void api_wait_poll(struct api *api, struct answer *answer);
-// Builds the history row for one due time. The row points into `trigger_text`, which receives the trigger's
-// description.
-struct control_run api_run_row(struct api *api, const struct history_item *due,
-                               char trigger_text[TRIGGER_TEXT_SIZE]);
+// Storage for the texts that a history row points to.
+struct api_row_texts {
+    char trigger[TRIGGER_TEXT_SIZE];
+    struct reason reason;
+};
+// Builds the history row for one due time of a sorted history.
+struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts);
+// Returns true if the run or one of its tasks passes the client's filters by node and by failure.
+bool api_run_is_selected(struct api *api, const struct answer *answer, const struct history_item *run);
+// Stores the request's node filter in `answer`. If the name is unknown, closes the answer and returns false.
+bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request);
 // Sends the client one row for each task of a run that consists of several tasks. The history in `answer`
 // must be sorted.
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout);
@@ -140,8 +148,23 @@ void api_split_history(const struct api *api, struct answer *answer);
 void api_add_open_rows(const struct api *api, struct answer *answer);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
 void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
-void api_sort_history(struct api *api, const struct answer *answer,
-                      struct history *history); // sorts the history and marks the runs that are in progress
+// Marks the runs that are in progress, groups the tasks of each run, and sorts the history.
+void api_sort_history(struct api *api, const struct answer *answer, struct history *history);
+// Groups the rows of per-node jobs into runs (ledger/history_node_runs.h) and sorts the history.
+void api_group_history(const struct api *api, const struct answer *answer, struct history *history,
+                       const struct history_item *wanted);
+// Fold the attempts of one row, and the tasks of one run, of a sorted history.
+struct run_task api_task_of(const struct api *api, const struct history_item *row);
+struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);
+// Returns the wall time after which a node that has not started its task of a per-node run never will.
+int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
+// Writes the summaries of per-node runs (api_summaries.c). The tick starts a query when its deadline, a
+// monotonic time, has come. The other two get the summaries that a query finds, and its end;
+// api_summaries_done() returns false if the answer is not its own.
+void api_summaries_tick(struct api *api);
+uint64_t api_summaries_deadline_ms(const struct api *api);
+void api_summaries_row(struct api *api, const struct answer *answer, const struct event_row *row);
+bool api_summaries_done(struct api *api, struct answer *answer);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

@@ -16,6 +16,7 @@ enum {
     ANSWER_LOGS_POLL_MS = 1000,
     // A run's result follows its end within seconds. This is how often a follower looks for it.
     ANSWER_LOGS_RESULT_POLLS = 5,
+    ANSWER_LOGS_NODE_SEARCH = 200, // due times that are searched for the last run on a given node
 };
 
 void api_logs_more(struct api *api, struct answer *answer)
@@ -41,11 +42,14 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
+    if (!api_select_node(api, answer, request))
+        return;
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = request->run[0] ? "" : answer->job,
                                  // Exclude runs that are scheduled but not due yet: they have no output
                                  .until_ms = api->self->wall_ms,
-                                 .limit = 5};
+                                 .limit = answer->node[0] ? ANSWER_LOGS_NODE_SEARCH : 5,
+                                 .failed = request->failed};
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
 }
@@ -59,9 +63,9 @@ static bool may_have_output(const struct api *api, const struct answer *answer,
            answer_is_live(answer, &run->run) || fleet_is_offline(api->fleet, &run->executor);
 }
 
-// Returns the history entry of the newest run that has started, or NULL. If that run is one task of a larger
-// run, returns the entry of the larger run.
-static const struct history_item *choose_due(const struct api *api, const struct answer *answer)
+// Returns the history entry of the newest selected run that has started, or NULL. If that run is one task of
+// a larger run, returns the entry of the larger run.
+static const struct history_item *choose_due(struct api *api, const struct answer *answer)
 {
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
@@ -70,7 +74,8 @@ static const struct history_item *choose_due(const struct api *api, const struct
             continue;
         while (due->is_task)
             due--;
-        return due;
+        if (api_run_is_selected(api, answer, due))
+            return due;
     }
     return NULL;
 }
@@ -172,7 +177,7 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);
     if (due && !run)
         run = history_deciding_run(due);
-    if (due && run && due->task_count) {
+    if (due && due->task_count) {
         api_reply_tasks(api, answer, due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {
@@ -184,6 +189,10 @@ void api_logs_done(struct api *api, struct answer *answer)
     } else if (answer->run_prefix[0]) {
         answer_close(api->answers, answer, 4,
                      "no run id starts with that prefix; `katydid runs` lists the ids");
+    } else if (answer->failed || answer->node[0]) {
+        answer_close(api->answers, answer, 4, "%s has no recent %srun%s%s; `katydid runs %s` lists its runs",
+                     answer->job, answer->failed ? "failed " : "", answer->node[0] ? " on " : "",
+                     answer->node, answer->job);
     } else {
         answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` shows when it is due",
                      answer->job, answer->job);

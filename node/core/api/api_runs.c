@@ -1,9 +1,6 @@
 #include "node/core/api/api.h"
 
-#include "crdt/directory_node.h"
-#include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "crdt/node_directory.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
@@ -16,17 +13,17 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/retry_backoff.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
-#include <stdlib.h>
+#include <string.h>
 
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
     // To find due times that ran more than once, at least this many due times are fetched and examined here.
-    // The queried nodes cannot do the filtering, because each may know of only one of the runs.
+    // The queried nodes cannot do the filtering, because each may know of only one of the runs. The runs of
+    // one node are found in the same way.
     DUPLICATE_SEARCH_MIN = 2000,
     ANSWER_SETTLED_MS = 60000, // an expelled node's unfinished run counts as abandoned after this long
 };
@@ -101,6 +98,8 @@ static const char *open_reason(const struct api *api, const struct history_item 
         return REASON_CONST(RUNNING);
     if (run && run->started_ms)
         return REASON_CONST(FINISHING);
+    if (api_task_of(api, due).is_offline)
+        return REASON_CONST(TASK_NODE_OFFLINE);
     if (job && job->open && job->open->warning &&
         history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !schedule_is_waiting(job, &due->key))
         return job->open->warning;
@@ -161,9 +160,13 @@ static bool was_resumed(const struct api *api, const struct history_item *fanout
 // Completes the history row of a run that consists of several tasks. The row shows no node, the start time of
 // the earliest task and the total output size of all tasks.
 static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
-                            const struct history_run *run, struct control_run *row)
+                            const struct history_run *run, struct control_run *row, struct reason *reason)
 {
-    row->task_count = (uint32_t)fanout->task_count;
+    const struct run_outcome outcome = api_outcome_of(api, fanout);
+    row->task_count = outcome.count;
+    row->ok_count = outcome.ok_count;
+    row->failed_count = outcome.failed_count;
+    row->offline_count = outcome.offline_count;
     row->node = "";
     row->exit_code = -1;
     row->started_ms = 0;
@@ -173,7 +176,16 @@ static void fill_fanout_row(const struct api *api, const struct history_item *fa
             if (attempt->started_ms && (!row->started_ms || attempt->started_ms < row->started_ms))
                 row->started_ms = attempt->started_ms;
             row->output_bytes += attempt->output_bytes;
+            if (!run && outcome.status != LEDGER_OPEN)
+                row->ended_ms = MAX_OF(row->ended_ms, attempt->ended_ms);
         }
+    if (!run) { // the job runs on every node, and no owner has recorded an outcome
+        *reason = run_outcome_explain(&outcome, "nodes");
+        row->status = outcome.status;
+        row->reason = reason->packed;
+        row->owner = "";
+        return;
+    }
     if (row->status != LEDGER_OPEN && !was_resumed(api, fanout, run))
         return;
     row->status = LEDGER_OPEN;
@@ -181,10 +193,24 @@ static void fill_fanout_row(const struct api *api, const struct history_item *fa
     row->reason = REASON_CONST(IN_PROGRESS);
 }
 
-struct control_run api_run_row(struct api *api, const struct history_item *due,
-                               char trigger_text[TRIGGER_TEXT_SIZE])
+// Completes the row of a due time that has no attempt.
+static void fill_unrun_row(const struct api *api, const struct history_item *due, struct control_run *row,
+                           struct reason *reason)
 {
-    describe_trigger(api, due, trigger_text);
+    row->owner = fleet_node_name(api->fleet, due->is_derived ? &due->key.target : &due->skipped_by);
+    if (due->task_count) {
+        fill_fanout_row(api, due, NULL, row, reason);
+    } else if (due->is_derived) {
+        const struct run_task task = api_task_of(api, due);
+        row->status = task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, due) ? LEDGER_MISSED
+                                                                                            : task.status;
+        row->reason = task.is_offline ? REASON_CONST(TASK_NODE_OFFLINE) : REASON_CONST(TASK_NOT_STARTED);
+    }
+}
+
+struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts)
+{
+    describe_trigger(api, due, texts->trigger);
     const struct history_run *run = history_deciding_run(due);
     struct control_run row = {.job = due->job,
                               .due_ms = history_time_ms(due),
@@ -194,7 +220,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due,
                               .step_ms = step_ms(api, due),
                               .status = history_status(due),
                               .trigger = due->key.trigger,
-                              .trigger_text = trigger_text,
+                              .trigger_text = texts->trigger,
                               .cause = due->key.cause,
                               .target = due->key.target,
                               .root = ledger_root_of(&due->root, due->key.due_ms),
@@ -208,7 +234,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due,
                               .duplicate_count = due->task_count ? 0 : (uint32_t)history_duplicate_count(due),
                               .copies = history_copy_count(due)};
     if (!run) {
-        row.owner = fleet_node_name(api->fleet, &due->skipped_by);
+        fill_unrun_row(api, due, &row, &texts->reason);
         return row;
     }
     row.has_run = true;
@@ -233,7 +259,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due,
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
     if (due->task_count)
-        fill_fanout_row(api, due, run, &row);
+        fill_fanout_row(api, due, run, &row, &texts->reason);
     return row;
 }
 
@@ -261,17 +287,63 @@ static void name_task(const struct api *api, const struct history_item *due, cha
 
 static void reply_due(struct api *api, const struct answer *answer, const struct history_item *due)
 {
-    char trigger[TRIGGER_TEXT_SIZE], task[TASK_TEXT_SIZE];
-    struct control_run row = api_run_row(api, due, trigger);
+    struct api_row_texts texts;
+    char task[TASK_TEXT_SIZE];
+    struct control_run row = api_run_row(api, due, &texts);
     name_task(api, due, task);
     row.task_text = task;
     reply_row(api, answer, &row);
 }
 
+// Returns true if the row was assigned to the node of this name, in any attempt.
+static bool is_on_node(const struct api *api, const struct history_item *row, const char *name)
+{
+    bool is_there = strcmp(fleet_node_name(api->fleet, &row->key.target), name) == 0;
+    for (const struct history_run *run = row->runs; run && run < row->runs + row->run_count; run++)
+        is_there |= (run == history_deciding_run(row) || history_may_have_executed(row, run)) &&
+                    strcmp(fleet_node_name(api->fleet, &run->executor), name) == 0;
+    return is_there;
+}
+
+static bool is_task_selected(const struct api *api, const struct answer *answer,
+                             const struct history_item *task)
+{
+    return (!answer->failed || history_status(task) != LEDGER_OK) &&
+           (!answer->node[0] || is_on_node(api, task, answer->node));
+}
+
+bool api_run_is_selected(struct api *api, const struct answer *answer, const struct history_item *run)
+{
+    struct api_row_texts texts;
+    bool is_there = !answer->node[0] || (!run->task_count && is_on_node(api, run, answer->node));
+    for (const struct history_item *task = run + 1; !is_there && task <= run + run->task_count; task++)
+        is_there = is_task_selected(api, answer, task);
+    if (!is_there || !answer->failed)
+        return is_there;
+    if (!run->task_count)
+        return ledger_status_is(history_status(run), LEDGER_IS_UNSUCCESSFUL);
+    const struct control_run row = api_run_row(api, run, &texts);
+    return ledger_status_is(row.status, LEDGER_IS_UNSUCCESSFUL) || (run->is_derived && row.failed_count);
+}
+
+bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request)
+{
+    struct node_id id;
+    if (!request->node || !request->node[0])
+        return true;
+    if (!fleet_find_node(api->fleet, request->node, &id)) {
+        answer_close(api->answers, answer, 4, "no node is named %.64s; `katydid members` lists them",
+                     request->node);
+        return false;
+    }
+    snprintf(answer->node, sizeof answer->node, "%s", fleet_node_name(api->fleet, &id));
+    return true;
+}
+
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout)
 {
     for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
-        if (!answer->failed || history_status(task) != LEDGER_OK)
+        if (is_task_selected(api, answer, task))
             reply_due(api, answer, task);
 }
 
@@ -289,8 +361,9 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         single.runs = &due->runs[i];
         single.run_count = 1;
         single.skip = LEDGER_OPEN;
-        char trigger[TRIGGER_TEXT_SIZE], task[TASK_TEXT_SIZE];
-        struct control_run row = api_run_row(api, &single, trigger);
+        struct api_row_texts texts;
+        char task[TASK_TEXT_SIZE];
+        struct control_run row = api_run_row(api, &single, &texts);
         name_task(api, due, task);
         row.task_text = task;
         const struct reason died = reason_make(REASON_EXECUTOR_DIED, row.node);
@@ -316,7 +389,8 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->since_ms = request->since_ms;
+    if (!api_select_node(api, answer, request))
+        return;
     if (!answer->limit)
         answer->limit = ANSWER_RUNS_LIMIT_DEFAULT;
     answer->since_ms = request->since_ms;
@@ -331,7 +405,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
                                  .until_ms = api->self->wall_ms,
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
                                  .failed = request->failed};
-    if (request->duplicates)
+    if (request->duplicates || answer->node[0])
         query.limit = MAX_OF(query.limit, (uint32_t)DUPLICATE_SEARCH_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
@@ -344,7 +418,7 @@ static bool is_plausible(const void *api, const struct history_item *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
     bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
-    return !job || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
+    return !job || due->is_derived || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
 }
 
 void api_split_history(const struct api *api, struct answer *answer)
@@ -364,22 +438,18 @@ void api_sort_history(struct api *api, const struct answer *answer, struct histo
 {
     for (size_t i = 0; i < history->count; i++)
         add_live(api, answer, &history->items[i]);
-    history_sort(history);
+    api_group_history(api, answer, history, NULL);
 }
 
 // Returns true if the history entry passes the client's filters. For a run with several tasks, the duplicates
 // filter looks at the tasks, because only they execute commands.
 static bool passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
 {
-    char trigger[TRIGGER_TEXT_SIZE];
     if (history_time_ms(due) > api->self->wall_ms)
         return false;
     if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
         return false;
-    if (!answer->failed)
-        return true;
-    enum ledger_status status = due->task_count ? api_run_row(api, due, trigger).status : history_status(due);
-    return ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL);
+    return api_run_is_selected(api, answer, due);
 }
 
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due)
@@ -434,9 +504,6 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 
 enum {
     ANSWER_WAIT_POLL_MS = 500,
-    ANSWER_WAIT_CLAIM_MS = 5000,
-    // For a job that runs on every node, how long to wait for each node to accept a manual run
-    ANSWER_WAIT_EACH_MS = 10000,
     // How long to keep waiting for news of a manual run after its request has expired
     ANSWER_WAIT_LONGEST_MS = 15000,
 };
@@ -450,67 +517,23 @@ static bool has_expired(const struct api *api, const struct answer *answer, cons
     return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
-// Returns true if the last attempt failed and the job's owner is about to start a retry. If the attempt ran
-// on another node, its result can reach us before the owner's record of the retry.
-static bool is_retry_expected(const struct api *api, const struct definition *definition,
-                              const struct history_item *due)
+// Returns true if the run has its outcome, with no retry to come. Offline nodes are not waited for. A rolling
+// run that has stopped counts as ended, because only an operator can resume it. A task of a fan-out run
+// decides nothing until the record of that run has arrived.
+static bool has_ended(struct api *api, const struct history_item *run)
 {
-    const struct history_run *last = due->run_count ? &due->runs[due->run_count - 1] : NULL;
-    return definition && last && retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
-           llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
+    struct api_row_texts texts;
+    if (run->task_count)
+        return api_run_row(api, run, &texts).status != LEDGER_OPEN;
+    return !jobs_is_task(jobs_find(api->jobs, run->job), &run->key.target) &&
+           api_outcome_of(api, run).status != LEDGER_OPEN;
 }
 
-// Returns true if the due time has its final outcome, with no retry to come. A rolling run that has stopped
-// counts as final, because only an operator can resume it. One task of a larger run is not final until the
-// record of that larger run has arrived.
-static bool is_settled(struct api *api, const struct history_item *due)
-{
-    const struct job *job = jobs_find(api->jobs, due->job);
-    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    enum ledger_status status = history_status(due);
-    if (status == LEDGER_OPEN ||
-        (definition && definition->fanout.kind && !node_id_is_zero(&due->key.target)))
-        return false;
-    if (due->task_count)
-        return !was_resumed(api, due, history_deciding_run(due));
-    return status == LEDGER_OK || due->skip != LEDGER_OPEN ||
-           !(history_has_open_attempt(due) || is_retry_expected(api, definition, due));
-}
-
-// Returns true if one of the nodes that the run request targets has not yet recorded that it will run or skip
-// it.
-static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
-{
-    const struct table_run_request *row =
-        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
-    if (!row || row->body.target_count ||
-        api->self->wall_ms - stamp_wall_ms(row->body.stamp) > ANSWER_WAIT_EACH_MS)
-        return false;
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        if (fleet_may_own(api->fleet, &node->id) && jobs_runs_on(api->jobs, job, &node->id) &&
-            !FIND_BY(answer->history.items, answer->history.count, key.target, &node->id))
-            return true;
-    return false;
-}
-
-// Returns how many runs a manual run request produced (one, or one per node) once all have finished, or 0
-// while any is pending. Nodes that are considered dead are not waited for.
-static size_t count_ended(struct api *api, const struct answer *answer)
-{
-    const struct history *history = &answer->history;
-    const struct job *job = history->count ? jobs_find(api->jobs, history->items[0].job) : NULL;
-    if (!job || !job->row || !job->spec.is_per_node)
-        return history->count && is_settled(api, &history->items[0]);
-    for (const struct history_item *due = history->items; due < history->items + history->count; due++)
-        if (!is_settled(api, due) && !fleet_is_offline(api->fleet, &due->key.target))
-            return 0;
-    return awaits_node(api, answer, job) ? 0 : history->count;
-}
-
-// Replies if all runs of the request have finished; otherwise schedules another poll.
+// Replies if the requested run has ended; otherwise schedules another poll.
 void api_wait_done(struct api *api, struct answer *answer)
 {
-    history_sort(&answer->history);
+    struct api_row_texts texts;
+    api_group_history(api, answer, &answer->history, NULL);
     const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
     if (has_expired(api, answer, dues)) {
         answer_close(api->answers, answer, 1,
@@ -518,20 +541,15 @@ void api_wait_done(struct api *api, struct answer *answer)
                      "nodes are offline");
         return;
     }
-    size_t count = count_ended(api, answer);
-    if (!count) {
+    if (!dues || !has_ended(api, dues)) {
         answer->stage = ANSWER_WAITING;
         answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
         history_deinit(&answer->history);
         return;
     }
-    bool is_ok = true;
-    for (size_t i = 0; i < count; i++) {
-        reply_due(api, answer, &dues[i]);
-        api_reply_tasks(api, answer, &dues[i]);
-        is_ok &= history_status(&dues[i]) == LEDGER_OK;
-    }
-    answer_close(api->answers, answer, is_ok ? 0 : 1, "%s", "");
+    reply_due(api, answer, dues);
+    api_reply_tasks(api, answer, dues);
+    answer_close(api->answers, answer, api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
 }
 
 void api_wait_poll(struct api *api, struct answer *answer)

@@ -296,14 +296,14 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY};
     struct control_why *why = &reply.is.why;
     struct reason blackout = {0};
-    char trigger[TRIGGER_TEXT_SIZE];
+    struct api_row_texts texts;
     struct reason absence;
     *why = nearest_due(job, answer->at_ms);
     why->job = answer->job;
     why->due_ms = answer->at_ms;
     why->owner = why->node = why->trigger_text = "";
     if (due) {
-        struct control_run row = api_run_row(api, due, trigger);
+        struct control_run row = api_run_row(api, due, &texts);
         why->is_due = true;
         why->status = row.status;
         why->reason = row.reason;
@@ -383,8 +383,8 @@ static bool is_internal(const char *entry, enum ledger_status status)
 
 static void reply_lines(struct api *api, struct answer *answer, const struct history_item *due)
 {
-    char trigger[TRIGGER_TEXT_SIZE];
-    const enum ledger_status status = due ? api_run_row(api, due, trigger).status : LEDGER_OPEN;
+    struct api_row_texts texts;
+    const enum ledger_status status = due ? api_run_row(api, due, &texts).status : LEDGER_OPEN;
     sort_lines(answer);
     for (size_t i = 0; i < answer->line_count; i++) {
         const struct answer_line *line = &answer->lines[i];
@@ -460,6 +460,26 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
     return due ? history_time_ms(due) : api->self->wall_ms;
 }
 
+// Returns the row whose events are shown. A run on every node has none of its own, so this is the task that
+// the client named, or else the first that failed, or else the first that is not ok.
+static const struct history_item *choose_task(const struct answer *answer, const struct history_item *run)
+{
+    if (!run || !run->is_derived)
+        return run;
+    const struct history_item *chosen =
+        answer->run_prefix[0] ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
+    if (chosen)
+        return chosen;
+    chosen = run + 1;
+    for (const struct history_item *task = chosen; task <= run + run->task_count; task++) {
+        if (run_task_has_failed(history_status(task)))
+            return task;
+        if (history_status(chosen) == LEDGER_OK && history_status(task) != LEDGER_OK && !task->is_derived)
+            chosen = task;
+    }
+    return chosen;
+}
+
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_split_history(api, answer);
@@ -473,7 +493,8 @@ void api_why_done(struct api *api, struct answer *answer)
             due = choose_due(api, answer);
         }
         if (due) {
-            const struct ledger_occurrence of = attempts_occurrence(due->job, due->incarnation, &due->key);
+            const struct ledger_occurrence of =
+                attempts_occurrence(due->job, due->incarnation, &choose_task(answer, due)->key);
             answer->cause = occurrence_id_of(&of).hash;
         }
         if (due && due->count == 1)
@@ -481,11 +502,12 @@ void api_why_done(struct api *api, struct answer *answer)
         query_event_log(api, answer);
         return;
     }
-    if (due && (due->run_count || due->skip != LEDGER_OPEN))
-        add_due_lines(api, answer, due);
+    const struct history_item *task = choose_task(answer, due);
+    if (task && (task->run_count || task->skip != LEDGER_OPEN))
+        add_due_lines(api, answer, task);
     reply_why(api, answer, due);
     if (due)
         api_reply_tasks(api, answer, due);
-    reply_lines(api, answer, due);
+    reply_lines(api, answer, task);
     answer_finish(api->answers, answer, 0);
 }

@@ -240,6 +240,20 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
     takeover_drop(ingest->takeovers, job);
 }
 
+// Passes over the due times before an edit that made a per-node job select this node. The cursors are written
+// at once, because after a restart nothing else shows that the node was not selected before.
+static void skip_unselected_past(struct ingest *ingest, struct job *job, uint64_t since)
+{
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        cursor_merge(&state->cursor, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
+        const struct ledger_cursor cursor =
+            jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
+        ledger_writer_cursor(ingest->ledger, &cursor);
+        cursor_mark_written(&state->cursor);
+    }
+}
+
 static void apply_definition(struct ingest *ingest, struct job *job, struct table_job *row)
 {
     const struct definition *definition = table_definition(&ingest->self->table, row);
@@ -283,6 +297,9 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         job->spec.since = effective_since(ingest, definition->since);
         reset_triggers(ingest, job, definition);
     }
+    if (is_new && !is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
+        !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
+        skip_unselected_past(ingest, job, jobs_definition(ingest->jobs, job)->nodes_since);
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
     if (is_new || job->spec.is_denied)
         compile_all(ingest, job);

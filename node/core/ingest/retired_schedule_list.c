@@ -156,6 +156,18 @@ static bool has_gap(struct ingest *ingest, struct table_job *row, const struct j
     return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
 }
 
+// Returns the time after which the schedule was due. On each node, a per-node job is due only since the node
+// has had the job's labels.
+static int64_t first_due_ms(const struct ingest *ingest, const struct definition *definition,
+                            int64_t until_ms)
+{
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
+    bool has_labels = definition->spread == DEFINITION_SPREAD_ALL && self &&
+                      labels_cover(&self->labels, &definition->where);
+    int64_t labelled_ms = has_labels ? directory_node_labelled_ms(self, &definition->where) : 0;
+    return MAX_OF(stamp_wall_ms(definition->since), MIN_OF(labelled_ms, until_ms));
+}
+
 // Adds a placeholder to the list of retired schedules that stands for all earlier schedules of the job that
 // this node never saw. Does nothing if this node joined the fleet after the job's last change.
 static void add_unknown(struct ingest *ingest, const struct table_job *row, const char *name)
@@ -200,7 +212,7 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
             item.incarnation = incarnation;
             item.schedule_version = version;
             item.definition = record->id;
-            item.since_ms = stamp_wall_ms(definition.since);
+            item.since_ms = first_due_ms(ingest, &definition, until_ms);
             item.until_ms = until_ms;
             item.is_deleted = item.is_end_unknown ||
                               (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, incarnation));

@@ -141,6 +141,15 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
     return job->spec.is_per_node ? jobs->self->id : (struct node_id){{0}};
 }
 
+int64_t jobs_labelled_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct self *self = jobs->self;
+    bool has_selector = job->row && job->spec.is_per_node && !job->spec.runs_anywhere;
+    const struct directory_node *node = has_selector ? directory_find(&self->directory, &self->id) : NULL;
+    int64_t since_ms = node ? directory_node_labelled_ms(node, &jobs_definition(jobs, job)->where) : 0;
+    return since_ms > self->wall_ms + CLOCK_AHEAD_MS ? 0 : since_ms;
+}
+
 bool jobs_is_task(const struct job *job, const struct node_id *target)
 {
     return !node_id_is_zero(target) &&

@@ -343,6 +343,10 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
 bool jobs_is_task(const struct job *job, const struct node_id *target);
 // True if `target` denotes a fan-out run as a whole, not one of its tasks
 bool jobs_is_fanout(const struct job *job, const struct node_id *target);
+// Returns the wall time since which this node has had the labels that the job selects, if the job runs on
+// every matching node. Nothing from before then runs here. Returns 0 for other jobs, and for a time far in
+// the future.
+int64_t jobs_labelled_ms(const struct jobs *jobs, const struct job *job);
 // Returns the ledger occurrence that an attempt table key refers to.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct attempts_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct attempts_key *key);

@@ -24,6 +24,10 @@
 static void own_per_node(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && job->spec.is_per_node);
+    // Due times from before this node got the job's labels are neither caught up nor missed.
+    const int64_t labelled_ms = jobs_labelled_ms(takeovers->jobs, job);
+    for (size_t i = 0; labelled_ms && i < job->trigger_count; i++)
+        cursor_merge(&job->triggers[i].cursor, labelled_ms - 1);
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {

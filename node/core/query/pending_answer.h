@@ -87,6 +87,7 @@ struct answer {
     enum answer_stage stage;
     char job[NAME_JOB_SIZE];
     char run_prefix[2 * RUN_ID_SIZE + 1];
+    char node[NAME_SIZE]; // for RUNS and LOGS: only the runs on the node of this name, or "" for all
     struct run_id run;
     // The id that the request refers to: of a run request for WAIT, of an occurrence for WHY, or of the last
     // record sent for BACKUP.

@@ -86,7 +86,8 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
 {
     assert(result->count > 0 && result->status != LEDGER_OPEN);
     // The metrics count the tasks of a fan-out run, but not the run itself, which executes no command.
-    if (!jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
+    if (!result->is_summary &&
+        !jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
         *metrics_outcome(&ledger->self->metrics, result->status, result->reason) += result->count;
     struct ledger_result *kept =
         APPEND(ledger->writer.results, ledger->writer.result_count, ledger->writer.result_capacity);

@@ -5,6 +5,7 @@
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/signed_envelope.h"
@@ -146,7 +147,8 @@ bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_res
     if (job->ownership.role != OWNER_STATE_OWNER)
         // Write the result without delay: the job's owner must get it before hearing that the run is over
         runs->batch_ms = 0;
-    if (!step_ms || !is_uneventful(result)) {
+    if (!step_ms || !is_uneventful(result) ||
+        completions_is_awaited(runs->sources, job->name, result->status)) {
         write_results(runs, job->name);
         coalesce_write_skips(runs, job->name);
         return false;
@@ -190,7 +192,7 @@ void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t s
 {
     struct coalesce *held = &runs->held;
     assert(skip->count == 1);
-    if (!step_ms) {
+    if (!step_ms || completions_is_awaited(runs->sources, skip->occurrence.job, skip->status)) {
         ledger_writer_write_skip(runs->ledger, skip);
         return;
     }

@@ -7,8 +7,9 @@
 //
 // For a trigger with a period below COALESCE_PERIOD_MS, uneventful results (`ok`, no output, first attempt)
 // and skip records are not written individually. They wait for at most COALESCE_MS; then adjacent ones are
-// merged and all jobs are written together. Any other result is written at once and flushes its job's buffer.
-// A query, a takeover or a loss of ownership also flushes first, so buffering never delays a reader.
+// merged and all jobs are written together. Any other result, and any that a downstream job waits for, is
+// written at once and flushes its job's buffer. A query, a takeover or a loss of ownership also flushes
+// first, so buffering never delays a reader.
 //
 // A crash loses nothing. A result is acknowledged to the runner only once it is durable, so the runner
 // repeats it to the next process, and a due time with a buffered skip record is still claimed. If the machine

@@ -139,6 +139,8 @@ static void list_nodes(struct fanout *fanout)
         if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
             jobs_runs_on(schedule->jobs, fanout->job, &node->id) && is_selected(fanout->version, node) &&
+            directory_node_labelled_ms(node, &jobs_definition(schedule->jobs, fanout->job)->where) <=
+                begun_ms &&
             placement_allows(schedule->jobs, &fanout->key, &node->id))
             add_if_new(fanout, (struct task_item){.target = node->id,
                                                   .name = node->name,

@@ -44,7 +44,8 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     return !item->is_denied && item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
-           name_glob(trigger->name, item->name) && is_from(schedule, trigger, item);
+           name_glob(trigger->name, item->name) && is_from(schedule, trigger, item) &&
+           stamp_wall_ms(item->stamp) >= jobs_labelled_ms(schedule->jobs, job);
 }
 
 // Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.

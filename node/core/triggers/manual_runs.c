@@ -31,14 +31,15 @@ enum {
     CLOSE_MS = 300 * 1000,
 };
 
-// Returns true if this node was already in the fleet when the request was made. Always returns true unless
-// the job runs on every node.
+// Returns true if this node was in the fleet and had the job's labels when the request was made. Always true
+// unless the job runs on every node.
 static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
                          const struct run_request *request)
 {
     const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
     return !job->spec.is_per_node ||
-           (self && directory_node_joined_ms(self) <= stamp_wall_ms(request->stamp));
+           (self && MAX_OF(directory_node_joined_ms(self), jobs_labelled_ms(schedule->jobs, job)) <=
+                        stamp_wall_ms(request->stamp));
 }
 
 // Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles

@@ -72,6 +72,7 @@ static const struct route ROUTES[] = {
       PARAM(until_ms, TIME, "Due at or before this time. Returns a page of about `limit` runs; "
                         "pass end.next_ms for the next page"),
       PARAM(failed, BOOL, "Only runs whose outcome is not ok"),
+      PARAM(node, TEXT, "Only runs and tasks on this node"),
       PARAM(duplicates, BOOL, "Only due times that ran more than once"),
       {"keepers", "With `job`: query only its current replicas. "
                   "Cheaper in a large fleet, but may miss the latest runs", MEMBER(replicas), BOOL, false},
@@ -92,7 +93,11 @@ static const struct route ROUTES[] = {
       LOCAL}},
 
     {"/v1/logs", "The output of a run; for a fan-out run, its tasks",
-     JSON(LOGS, KIND(LOG) | KIND(RUN)), {OF_LAST_RUN, OF_RUN, LOCAL}},
+     JSON(LOGS, KIND(LOG) | KIND(RUN)),
+     {OF_LAST_RUN, OF_RUN,
+      PARAM(node, TEXT, "The last run or task on this node"),
+      PARAM(failed, BOOL, "The last run that did not succeed"),
+      LOCAL}},
 
     {"/v1/logs/text", "The output of a run, byte for byte",
      CONTROL_LOGS, 0, &format_text, ROUTE_FINITE, {OF_LAST_RUN, OF_RUN, LOCAL}},

@@ -158,6 +158,9 @@ static void describe_run(struct object out, const void *item)
     // array of tasks: event streams send tasks separately, and the `failed` filter omits some.
     object_bool(out, "is_part", run->is_task);
     object_count(out, "part_count", run->task_count);
+    object_count(out, "parts_ok", run->ok_count);
+    object_count(out, "parts_failed", run->failed_count);
+    object_count(out, "parts_offline", run->offline_count);
     object_placeholder(out, "parts", "run");
 }
 

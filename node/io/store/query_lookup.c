@@ -7,7 +7,6 @@
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
-#include "proto/record/spread_settings.h"
 
 static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
 {
@@ -188,34 +187,18 @@ struct walk {
     struct series *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
     size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
-    // Cache of the last lookup of a task's parent run; `is_found` says whether that run exists
-    struct series fanout;
-    bool is_found;
 };
 
-// If `series` belongs to a task, replaces it with that of the fan-out run that the task is part of. An item
-// that targets a node is a task only if such a run exists; otherwise it belongs to a job that runs on every
-// node.
-static int resolve_fanout(struct result_set *set, struct walk *walk, struct series *series)
+// Returns the run that the item is a task of, or the item's own series if it has no target. Of a range of
+// tasks, the last due time stands for all, so that one node's long range does not absorb the runs of the
+// others.
+static struct series run_of(const struct series *item)
 {
-    static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
-    struct series parent = *series;
-    bool is_task = spread_task_of(&series->first.target).number;
-    parent.first.target = (struct node_id){{0}};
-    if (!is_task && !node_id_is_zero(&series->first.target)) {
-        if (walk->fanout.last_ms != parent.last_ms || !series_overlap(&walk->fanout, &parent)) {
-            int64_t found = 0;
-            int outcome = database_number(set->database, sql, SQL_VALUES(SERIES_VALUES(&parent)), &found);
-            if (outcome)
-                return outcome;
-            walk->fanout = parent;
-            walk->is_found = found;
-        }
-        is_task = walk->is_found;
-    }
-    if (is_task)
-        *series = parent;
-    return 0;
+    struct series run = *item;
+    if (!node_id_is_zero(&item->first.target))
+        run.first.due_ms = item->last_ms;
+    run.first.target = (struct node_id){{0}};
+    return run;
 }
 
 static bool is_listed(struct walk *walk, const struct series *series)
@@ -239,10 +222,13 @@ static int64_t until_of(const struct effect_query *query)
     return query->until_ms ? query->until_ms : INT64_MAX;
 }
 
-static int list(struct result_set *set, struct walk *walk, const struct series *series)
+static int list(struct result_set *set, struct walk *walk, const struct series *item,
+                const struct series *series)
 {
     bool ok = false;
     int outcome = walk->query->failed ? is_ok(set, series, &ok) : 0;
+    if (!outcome && !ok && walk->query->failed && !node_id_is_zero(&item->first.target))
+        outcome = is_ok(set, item, &ok);
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
         return outcome;
     *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
@@ -255,11 +241,14 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
 {
     int outcome = 0;
     while (!outcome && !*ret_more && database_next(set->database, statement, &outcome)) {
-        struct series series;
-        series_read(statement, &series);
-        outcome = resolve_fanout(set, walk, &series);
-        if (!outcome && !is_listed(walk, &series))
-            outcome = list(set, walk, &series);
+        struct series item;
+        series_read(statement, &item);
+        const struct series series = run_of(&item);
+        bool is_new = !is_listed(walk, &series);
+        if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX && !node_id_is_zero(&item.first.target))
+            walk->listed_count = walk->query->limit;
+        if (is_new)
+            outcome = list(set, walk, &item, &series);
         // Comparisons made in C also count towards the query's work limit: eight equal one SQLite VM step.
         set->step_count += walk->open_count / 8;
         outcome = count_work(set, statement, outcome);

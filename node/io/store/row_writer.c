@@ -8,7 +8,6 @@
 #include "node/io/store/result_set.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
-#include "proto/record/spread_settings.h"
 
 enum { PACK_LEVEL = 1 };
 
@@ -50,20 +49,10 @@ static int assign_due_time(struct database *database, struct item *item)
 {
     if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
         return 0;
-    static const char related[] =
-        "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
-    const struct node_id *target = &item->series.first.target;
-    // A task takes its time from the fan-out run that it belongs to, whose target is empty. An independent
-    // run on one node must not take the time of another node's run.
-    bool is_fanout = node_id_is_zero(target) || spread_task_of(target).number;
-    int64_t moment_ms = INT64_MIN;
-    int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
-                                  SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
-    if (!outcome && moment_ms == INT64_MIN) {
-        moment_ms = item->at_ms;
-        outcome = database_number(
-            database, related, SQL_VALUES(SERIES_VALUES(&item->series), SQL_NUMBER(is_fanout)), &moment_ms);
-    }
+    int64_t moment_ms = item->at_ms;
+    int outcome =
+        database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "LIMIT 1",
+                        SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
     item->series.first.due_ms = item->series.last_ms = moment_ms;
     return outcome;
 }

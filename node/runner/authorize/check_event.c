@@ -243,6 +243,8 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
             return check_need(check, &check->start->cause_record);
         if (!verified_find_node(verified, &proof->results[i]->signer))
             return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
+        if (proof->results[i]->is_task && check->definition.spread != DEFINITION_SPREAD_ALL)
+            return check_deny(check, REASON_UPSTREAM_MISMATCH);
         results[i] = proof->results[i]->upstream;
         results[i].job = proof->results[i]->job;
         ended_ms = MAX_OF(ended_ms, results[i].ended_ms);

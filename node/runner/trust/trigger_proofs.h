@@ -38,6 +38,7 @@ struct proofs_event {
 struct proofs_result {
     char job[NAME_JOB_SIZE];
     struct node_id signer;
+    bool is_task; // the result of this node's task alone, which triggers only a job that runs on every node
     struct run_id run; // run id, or zero for a skip record
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
     // above.

@@ -291,7 +291,8 @@ static struct proofs_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
     struct proofs_result result = {.signer = row->signer,
-                                   .upstream = {.occurrence = occurrence_id_of(occurrence),
+                                   .is_task = !node_id_is_zero(&occurrence->target),
+                                   .upstream = {.occurrence = row_run_occurrence(row),
                                                 .due_ms = occurrence->due_ms,
                                                 .root = row_root(row),
                                                 .status = row_status(row),
@@ -304,26 +305,25 @@ static struct proofs_result result_of(const struct event_row *row)
     return result;
 }
 
-// Decodes item `index` of a signed record as the result of a job that another job depends on. Returns NULL on
-// success, or why the item is unusable. The result of one task of a run is refused. The runner cannot
-// recognize the tasks of a rolling job, which look like ordinary runs on one node, so the network process
-// must not send those.
-static const char *read_result(const struct envelope *envelope, size_t index,
-                               struct proofs_result *ret_result)
+// Decodes the run that `frame` points to in a signed record as the result of a job that another job depends
+// on. Returns NULL on success, or why it is unusable. The result of one task is refused unless the task is
+// this node's own.
+static const char *read_result(const struct envelope *envelope, const struct frame *frame,
+                               const struct node_id *self, struct proofs_result *ret_result)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
-    struct event_row row = {.signer = envelope->signer};
-    const char *problem = "the upstream result is malformed";
-    if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
-        row_list_get(&list, index, &row);
-        problem = spread_task_of(&row_occurrence(&row)->target).number
-                      ? "the result covers only one task of a run"
-                      : NULL;
-    }
-    if (!problem)
-        *ret_result = result_of(&row);
-    return problem;
+    struct event_row item = {.signer = envelope->signer}, row;
+    if (row_list_decode(envelope, &arena, &list) != 0 || frame->index >= list.count)
+        return "the upstream result is malformed";
+    row_list_get(&list, frame->index, &item);
+    if (!row_single(&item, frame->position, &row))
+        return "the upstream result is malformed";
+    const struct node_id *target = &row_occurrence(&row)->target;
+    if (!node_id_is_zero(target) && !(node_id_equal(target, self) && node_id_equal(&row.signer, self)))
+        return "the result covers only one task of a run";
+    *ret_result = result_of(&row);
+    return NULL;
 }
 
 // Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
@@ -343,7 +343,7 @@ static const char *verify_result(const struct verified_records *verified, const 
     int outcome = envelope_verify(&envelope, &verified->pin.fleet, &node->key, NULL);
     if (outcome)
         return envelope_outcome_text(outcome);
-    return read_result(&envelope, frame->index, ret_result);
+    return read_result(&envelope, frame, &verified->self, ret_result);
 }
 
 void verified_add_result(struct verified_records *verified, const struct frame *frame,

@@ -10,6 +10,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -155,6 +156,10 @@ static int follow(const struct command_line *line, struct client *client, const 
                               .is_raw = command_line_has(line, "raw")};
     struct control_request request = {
         .kind = CONTROL_LOGS, .job = ref->job, .run = ref->run, .follow = command_line_has(line, "follow")};
+    if (tasks) {
+        request.node = command_line_find(line, "node");
+        request.failed = command_line_has(line, "failed");
+    }
     client->no_timeout = request.follow;
     client_send(client, &request);
     bool has_output = false;
@@ -193,9 +198,20 @@ int commands_logs(const struct command_line *line)
     RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
     CLEANUP(task_rows_deinit) struct task_rows tasks = {0};
     int status = follow(line, &client, &ref, &tasks);
+    // The output of the healthy nodes would bury that of the failed ones. Shards are all shown.
+    size_t failed_count = 0, hidden_count = 0;
+    for (size_t i = 0; i < tasks.count; i++)
+        failed_count += !tasks.rows[i].task_number && run_task_has_failed(tasks.rows[i].status);
     for (size_t i = 0; i < tasks.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
+        if (failed_count && tasks.rows[i].status == LEDGER_OK) {
+            hidden_count++;
+            continue;
+        }
         int task_status = show_task(line, &client, &tasks.rows[i]);
         status = task_status == COMMAND_DONE ? status : task_status;
     }
+    if (hidden_count)
+        print_notice("%zu node%s succeeded; select one with --node to see its output", hidden_count,
+                     hidden_count == 1 ? "" : "s");
     return status;
 }

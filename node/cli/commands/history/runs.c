@@ -239,6 +239,7 @@ static int read_request(const struct command_line *line, const struct list *list
 {
     struct typed_time_context context = {list->zone.zone, clock_wall_ms(), TYPED_TIME_PAST};
     request->failed = command_line_has(line, "failed");
+    request->node = command_line_find(line, "node");
     request->duplicates = command_line_has(line, "duplicates");
     RETURN_IF_ERROR(option_time(line, "since", &context, &request->since_ms));
     return option_count(line, "limit", LIMIT_MAX, &request->limit);
@@ -268,6 +269,7 @@ static int show(const struct command_line *line, struct client *client, struct c
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"
                                    : request->duplicates ? "ran twice recently"
+                                   : request->node       ? "ran on that node recently"
                                                          : "has been due yet");
     return client_end(client);
 }

@@ -264,40 +264,13 @@ static json_t *result_document(const struct control_run *row, const struct task_
     return object;
 }
 
-// Combines the results of a job that runs on every node into one summary row, which has the status of the
-// first result that is not ok. Also copies each node's result into `tasks`, for display.
-static struct control_run summarize(const struct task_rows *results, struct task_rows *tasks,
-                                    struct reason *reason)
+static int show_result(const struct control_run *row, const struct task_rows *tasks, json_t *document)
 {
-    const struct control_run *worst = results->rows;
-    size_t ok_count = 0;
-    for (const struct control_run *row = results->rows; row < results->rows + results->count; row++) {
-        struct control_run task = *row;
-        const struct print_text text = print_format("node %s", row->task_text);
-        task.task_text = text.text;
-        task_rows_add(tasks, &task);
-        ok_count += row->status == LEDGER_OK;
-        if (worst->status == LEDGER_OK)
-            worst = row;
-    }
-    task_rows_sort(tasks);
-    *reason = reason_make(REASON_TASKS_OK, ok_count, results->count, "nodes");
-    return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
-                                .reason = reason->packed,
-                                .node = "",
-                                .exit_code = -1};
-}
-
-static int show_result(const struct task_rows *results, struct task_rows *tasks, json_t *document)
-{
-    struct reason reason;
-    const struct control_run row =
-        results->count == 1 ? results->rows[0] : summarize(results, tasks, &reason);
     if (document)
-        json_object_update_new(document, result_document(&row, tasks));
+        json_object_update_new(document, result_document(row, tasks));
     else
-        print_result(&row, tasks);
-    return row.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+        print_result(row, tasks);
+    return row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
 static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document,
@@ -308,16 +281,11 @@ static int wait_for_result(struct client *client, const struct record_id *reques
     CLEANUP(task_rows_deinit) struct task_rows results = {0}, tasks = {0};
     client->no_timeout = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        struct control_run *row = &reply.is.run;
-        if (!row->is_task)
-            // A run that never started has no node, so show the node that schedules the job.
-            row->task_text = row->node[0] ? row->node : row->owner;
-        task_rows_add(row->is_task ? &tasks : &results, row);
-    }
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        task_rows_add(reply.is.run.is_task ? &tasks : &results, &reply.is.run);
     if (results.count) // only its numbers and ids outlive this function
         *ret_row = results.rows[0];
-    return results.count ? show_result(&results, &tasks, document) : client_end(client);
+    return results.count ? show_result(results.rows, &tasks, document) : client_end(client);
 }
 
 static int wait_for_chain(const struct command_line *line, struct session *session,

@@ -15,7 +15,6 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
@@ -103,6 +102,16 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
     return false;
 }
 
+bool completions_is_awaited(struct trigger_sources *sources, const char *job, enum ledger_status status)
+{
+    const struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    for (size_t i = 0; i < store->downstream_count; i++)
+        if (is_wanted(&store->downstreams[i], job, is_hook(sources, job), status))
+            return true;
+    return false;
+}
+
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job)
 {
     return job->outcomes.last.status != LEDGER_OPEN &&
@@ -143,10 +152,11 @@ int64_t completions_expiring_ms(const struct trigger_sources *sources)
     return MIN_OF(store->items[store->count / 8]->result.ended_ms, sources->self->wall_ms);
 }
 
-static bool is_stored(const struct completions *store, const struct event_row *row)
+static bool is_stored(const struct completions *store, const struct event_row *row, uint32_t position)
 {
     for (size_t i = store->count; i-- > 0;)
-        if (store->items[i]->index == row->index && hash_equal(&store->items[i]->record, &row->record))
+        if (store->items[i]->index == row->index && store->items[i]->position == position &&
+            hash_equal(&store->items[i]->record, &row->record))
             return true;
     return false;
 }
@@ -165,7 +175,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     item->result.job = item->occurrence.job;
-    item->result.occurrence = occurrence_id_of(&item->occurrence);
+    item->result.occurrence = row_run_occurrence(row);
     item->result.due_ms = item->occurrence.due_ms;
     item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
@@ -185,6 +195,20 @@ static bool is_final(const struct trigger_sources *sources, const struct complet
                                                        .ended_ms = item->result.ended_ms});
 }
 
+// Returns true if `downstream`, as it runs on this node, goes by this record of the upstream run: by this
+// node's task if both jobs run on every node and this one is among them, and otherwise by the result of the
+// whole run.
+static bool is_followed(const struct trigger_sources *sources, const struct job *downstream,
+                        const struct completions_item *item)
+{
+    const struct job *job =
+        downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
+    if (!node_id_is_zero(&item->occurrence.target))
+        return downstream->spec.is_per_node;
+    return !job || !job->row || !job->spec.is_per_node ||
+           !jobs_runs_on(sources->jobs, job, &sources->self->id);
+}
+
 // When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
 // it. This covers only jobs that this node owns, that require success, and that refer to the upstream job by
 // name rather than by a pattern.
@@ -202,33 +226,70 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
         for (; pattern < end; pattern += strlen(pattern) + 1)
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
-            downstream->job->ownership.role == OWNER_STATE_OWNER)
+            downstream->job->ownership.role == OWNER_STATE_OWNER &&
+            is_followed(sources, downstream->job, fields))
             event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
                           ledger_status_text(fields->result.status));
     }
 }
 
-void completions_add(struct trigger_sources *sources, const struct event_row *row)
+// Returns true if some job depends on `job`, with any outcome, and already did at wall time `at_ms`.
+static bool has_downstream(const struct trigger_sources *sources, const struct job *job, int64_t at_ms)
 {
-    bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
+    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
+        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
+        if (at_ms > stamp_wall_ms(downstream->job->spec.since) &&
+            (is_wanted(downstream, job->name, job->spec.is_hook, LEDGER_OK) ||
+             is_wanted(downstream, job->name, job->spec.is_hook, LEDGER_FAILED)))
+            return true;
+    }
+    return false;
+}
+
+// Handles the end of one task, which does not end its run. Returns true if it is this node's task of a
+// per-node job, which other per-node jobs follow.
+static bool add_task(struct trigger_sources *sources, const struct event_row *row)
+{
+    const struct ledger_occurrence *task = row_occurrence(row);
+    const struct job *job = jobs_find(sources->jobs, task->job);
+    const struct ledger_root root = row_root(row);
+    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != task->incarnation ||
+        !node_id_equal(&task->target, &row->signer))
+        return false;
+    if (row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
+        has_downstream(sources, job, row_written_ms(row)))
+        summaries_note(&sources->summaries, sources->self, task, &root);
+    return node_id_equal(&task->target, &sources->self->id);
+}
+
+static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)
+{
+    bool is_result = row->kind == EVENT_ROW_RESULT;
     const struct ledger_result *result = &row->is.result;
     const struct ledger_skip *skip = &row->is.skip;
     const struct completions_item fields = {
         .occurrence = is_result ? result->occurrence : skip->occurrence,
         .result = {.status = is_result ? result->status : skip->status,
                    .ended_ms = is_result ? result->ended_ms : skip->at_ms},
-        .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
-    bool of_hook = is_hook(sources, fields.occurrence.job);
-    completions_refresh(sources);
-    if (!sources->completions.downstream_count ||
-        jobs_is_task(jobs_find(sources->jobs, fields.occurrence.job), &fields.occurrence.target))
-        return; // ignore a single task's result; only the result of the whole run triggers other jobs
-    for (size_t i = 0; i < sources->completions.downstream_count; i++)
-        is_awaited |= is_wanted(&sources->completions.downstreams[i], fields.occurrence.job, of_hook,
-                                fields.result.status);
-    if (is_awaited && !is_stored(&sources->completions, row))
+        .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
+        .position = position};
+    const bool is_task = !node_id_is_zero(&fields.occurrence.target);
+    if (is_task && !add_task(sources, row))
+        return;
+    if (row_is_summary(row) && result->status == LEDGER_OK) // any other outcome may still rise
+        summaries_remove(&sources->summaries, &fields.occurrence);
+    if (completions_is_awaited(sources, fields.occurrence.job, fields.result.status) &&
+        !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
     log_not_triggered(sources, &fields);
+}
+
+void completions_add(struct trigger_sources *sources, const struct event_row *row)
+{
+    struct event_row single;
+    completions_refresh(sources);
+    for (uint32_t i = 0; sources->completions.downstream_count && row_single(row, i, &single); i++)
+        add_run(sources, &single, i);
 }
 
 // --- delivering results to downstream owners ---
@@ -269,7 +330,7 @@ static struct holders find_holders(struct trigger_sources *sources, const struct
         const struct completions_item *item = store->items[k];
         const char *of = item->occurrence.job;
         for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
-            if (is_added[i] ||
+            if (is_added[i] || !node_id_is_zero(&item->occurrence.target) ||
                 !is_wanted(&store->downstreams[i], of, is_hook(sources, of), item->result.status))
                 continue;
             is_added[i] = true;
@@ -359,12 +420,14 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
                            const struct job *job)
 {
     const struct completions *store = &sources->completions;
+    const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
                                       .items = base_alloc(store->count + 1, sizeof *view->items)};
     for (size_t i = 0; i < store->count; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = is_hook(sources, item->occurrence.job);
-        if (!is_final(sources, item) ||
+        if (!is_final(sources, item) || !is_followed(sources, job, item) ||
+            item->result.ended_ms < labelled_ms ||
             !is_named(jobs_definition(sources->jobs, job), job->name, item->occurrence.job, of_hook))
             continue;
         view->results[view->count] = item->result;
@@ -444,6 +507,7 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
                                     .cause = key->cause,
                                     .upstream_index = (uint8_t)i,
                                     .index = (uint16_t)item->index,
+                                    .position = (uint16_t)item->position,
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&sources->self->outbox, &frame);
     }

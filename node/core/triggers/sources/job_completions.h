@@ -9,6 +9,10 @@
 //                 |
 //                 +--> offered to the owners and replicas of downstream jobs until acknowledged
 //
+// Each run is one completion, even if its result is part of a coalesced range. A run with several tasks
+// counts when its own result or its summary arrives (pending_summaries.h). The exception is a job on every
+// node that depends on another such job: on a node that runs both, it follows that node's task.
+//
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
 //
@@ -40,7 +44,8 @@ struct completions_item {
     struct upstream_result result; // the outcome; its job name points into `occurrence`
     uint32_t attempt;              // attempt number, or 0 for a skip record
     struct hash record;
-    uint32_t index; // position of the item within its record
+    uint32_t index;    // position of the item within its record
+    uint32_t position; // which of the item's runs this is, if it covers several
     struct node_id signer;
     struct buffer envelope; // owned
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
@@ -95,6 +100,8 @@ void completions_offer_again(struct trigger_sources *sources, const struct job *
 // stands for. Updates *fingerprint.
 void completions_hand_over(struct trigger_sources *sources, const struct job *job,
                            const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
+// Returns true if some job waits for a run of `job` that ends with `status`.
+bool completions_is_awaited(struct trigger_sources *sources, const char *job, enum ledger_status status);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
 // Returns the wall time up to which completions will soon be evicted for lack of space, or 0.

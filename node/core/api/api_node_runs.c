@@ -1,0 +1,156 @@
+// api_node_runs.c - the outcome of a run in the history, including one of a job that runs on every node.
+//
+// Such a run has no owner that lists its tasks. It consists of the nodes that wrote a record for it, and of
+// those that match the job now and already did when the run began.
+#include "node/core/api/api.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "crdt/node_directory.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/executor_placement.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/state/self.h"
+#include "node/ledger/history_node_runs.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/record/definition.h"
+
+enum {
+    REQUEST_GRACE_MS = 15 * 1000, // time for the outcome of an expired run request to arrive
+    DEFAULT_WINDOW_MS = 3600 * 1000,
+};
+
+// Returns the row's job if it still runs on every node and still has the row's trigger, otherwise NULL.
+static const struct job *find_job(const struct api *api, const struct history_item *row)
+{
+    const struct job *job = jobs_find(api->jobs, row->job);
+    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != row->incarnation)
+        return NULL;
+    bool is_current =
+        row->key.schedule_version == job->spec.schedule_version && row->key.trigger < job->trigger_count;
+    return is_current || row->key.trigger == OCCURRENCE_RUN_REQUEST ? job : NULL;
+}
+
+struct firing {
+    int64_t at_ms;       // wall time of the due time, event or request
+    int64_t deadline_ms; // wall time after which a node that has not started its task never will
+    bool is_shared;      // the trigger fires on all nodes, unlike a boot or a file change
+};
+
+static struct firing firing_of(const struct api *api, const struct history_item *row)
+{
+    const struct job *job = find_job(api, row);
+    const struct attempts_key *key = &row->key;
+    const int64_t at_ms = history_time_ms(row);
+    const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, false};
+    if (!job)
+        return separate;
+    if (key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key)) {
+        const struct table_run_request *request =
+            table_find_run_request(&api->self->table, &(struct record_id){key->cause});
+        return request ? (struct firing){stamp_wall_ms(request->body.stamp),
+                                         request->body.not_after_ms + REQUEST_GRACE_MS, true}
+                       : separate;
+    }
+    const int64_t latest_ms = misfire_latest_ms(api->ingest->schedule, job, key);
+    if (latest_ms != INT64_MAX)
+        return (struct firing){at_ms, latest_ms, true};
+    const struct definition_trigger *trigger = &jobs_definition(api->jobs, job)->triggers[key->trigger];
+    const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
+    // Each node throttles the events that it sees, so they need not start for the same ones.
+    if (trigger->kind == DEFINITION_EVENT && event)
+        return (struct firing){stamp_wall_ms(event->stamp), event->expires_ms,
+                               !trigger->throttle_ms && !trigger->quiet_ms};
+    // A job that waits for a failure starts only on the nodes where that happened.
+    return (struct firing){at_ms, separate.deadline_ms,
+                           trigger->kind == DEFINITION_AFTER &&
+                               trigger->outcome != DEFINITION_OUTCOME_NOT_OK};
+}
+
+int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run)
+{
+    return firing_of(api, run).deadline_ms;
+}
+
+struct grouping {
+    const struct api *api;
+    int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
+};
+
+static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
+{
+    const struct grouping *grouping = context;
+    const struct api *api = grouping->api;
+    const struct firing firing = firing_of(api, run);
+    const struct job *job = firing.is_shared ? find_job(api, run) : NULL;
+    struct node_id *ids = NULL;
+    size_t capacity = 0;
+    *ret_count = 0;
+    if (!job || firing.at_ms <= grouping->complete_ms)
+        return NULL;
+    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+    const struct definition *definition = jobs_definition(api->jobs, job);
+    if (firing.at_ms < stamp_wall_ms(definition->nodes_since))
+        return NULL;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        if (jobs_reaches(&reach, node) && fleet_state_of(api->fleet, &node->id) != FLEET_LEFT &&
+            !fleet_is_obsolete(api->fleet, node) && directory_node_joined_ms(node) <= firing.at_ms &&
+            directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
+            placement_allows(api->jobs, &run->key, &node->id))
+            *APPEND(ids, *ret_count, capacity) = node->id;
+    return ids;
+}
+
+static bool is_per_node(const void *context, const struct history_item *row)
+{
+    const struct job *job = jobs_find(((const struct grouping *)context)->api->jobs, row->job);
+    return !jobs_is_task(job, &row->key.target);
+}
+
+static const struct due *find_trigger(const void *context, const struct history_item *row)
+{
+    const struct job *job = find_job(((const struct grouping *)context)->api, row);
+    return job && row->key.trigger < job->trigger_count ? job->triggers[row->key.trigger].compiled : NULL;
+}
+
+void api_group_history(const struct api *api, const struct answer *answer, struct history *history,
+                       const struct history_item *wanted)
+{
+    // A client that asks for this node's records alone learns nothing about the tasks of the others.
+    const struct grouping grouping = {api,
+                                      answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms};
+    history_group_nodes(history,
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
+}
+
+struct run_task api_task_of(const struct api *api, const struct history_item *row)
+{
+    const struct job *job = jobs_find(api->jobs, row->job);
+    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
+    struct run_task task = run_task_of_history(definition, row, api->self->wall_ms);
+    const struct node_id *node = &row->key.target;
+    if (task.status != LEDGER_OPEN || node_id_is_zero(node) || jobs_is_task(job, node))
+        return task;
+    task.is_offline = fleet_is_offline(api->fleet, node);
+    if (fleet_is_expelled(api->fleet, node))
+        task.status = LEDGER_LOST;
+    else if (row->is_derived && !task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, row))
+        task.status = LEDGER_MISSED;
+    return task;
+}
+
+struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run)
+{
+    struct run_outcome outcome = {0};
+    if (!run->task_count)
+        run_outcome_add(&outcome, api_task_of(api, run));
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        run_outcome_add(&outcome, api_task_of(api, task));
+    return outcome;
+}

@@ -1,0 +1,59 @@
+#include "node/core/triggers/sources/pending_summaries.h"
+
+#include "node/core/effect.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "node/ledger/attempts_and_outcomes.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+
+enum { GATHER_MS = 200 }; // tasks tend to end together, and one query then sees them all
+
+void summaries_deinit(struct summaries *summaries)
+{
+    free(summaries->items);
+    *summaries = (struct summaries){0};
+}
+
+struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run)
+{
+    for (size_t i = summaries->count; i-- > 0;) {
+        struct summaries_item *item = &summaries->items[i];
+        if (item->run.due_ms == run->due_ms &&
+            attempts_series_overlap(&item->run, run->due_ms, run, run->due_ms))
+            return item;
+    }
+    return NULL;
+}
+
+void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task,
+                    const struct ledger_root *root)
+{
+    struct ledger_occurrence run = *task;
+    run.target = (struct node_id){{0}};
+    struct summaries_item *item = summaries_find(summaries, &run);
+    if (!item && summaries->count == SUMMARIES_COUNT_MAX) {
+        outbox_notice(
+            &self->outbox, EFFECT_WARNING,
+            "job %s: more than %d runs wait for a node; the oldest will not trigger its downstream jobs",
+            summaries->items[0].run.job, SUMMARIES_COUNT_MAX);
+        SORTED_REMOVE(summaries->items, summaries->count, 0);
+    }
+    if (!item) {
+        item = APPEND(summaries->items, summaries->count, summaries->capacity);
+        *item = (struct summaries_item){.run = run, .check_ms = UINT64_MAX};
+    }
+    if (ledger_root_is_zero(&item->root))
+        item->root = *root;
+    item->noted_ms = self->now_ms;
+    item->check_ms = MIN_OF(item->check_ms, self->now_ms + GATHER_MS);
+    summaries->check_ms = MIN_OF(summaries->check_ms, item->check_ms);
+}
+
+void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run)
+{
+    const struct summaries_item *item = summaries_find(summaries, run);
+    if (item)
+        SORTED_REMOVE(summaries->items, summaries->count, (size_t)(item - summaries->items));
+}

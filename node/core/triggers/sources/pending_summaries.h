@@ -1,0 +1,41 @@
+// pending_summaries.h - the runs of per-node jobs that a downstream job waits for and that have no summary
+// yet.
+//
+// A runner can neither read the results of thousands of nodes nor prove that none is missing. A downstream
+// job is therefore triggered by one signed summary of the run, which api/api_summaries.c writes. This list
+// says which runs to look at, and when. It is rebuilt from the recent records on disk after a restart.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_PENDING_SUMMARIES_H
+#define NODE_CORE_TRIGGERS_SOURCES_PENDING_SUMMARIES_H
+
+#include "proto/record/ledger_records.h"
+
+struct self;
+
+enum { SUMMARIES_COUNT_MAX = 4096 };
+
+struct summaries_item {
+    struct ledger_occurrence run; // its target is zero
+    struct ledger_root root;
+    uint64_t noted_ms; // monotonic time at which a record of one of its tasks last arrived
+    uint64_t check_ms; // monotonic time at which to read the run's records
+    bool asks_fleet;   // the local records are not enough to decide, so the next query goes to all nodes
+};
+
+struct summaries {
+    struct summaries_item *items; // owned, oldest first
+    size_t count, capacity;
+    uint64_t check_ms; // no item is to be checked before this monotonic time
+    // The query in progress, if `is_querying`
+    bool is_querying;
+    struct ledger_occurrence queried;
+    enum ledger_status written; // the highest status among the summaries that the query has found
+};
+
+void summaries_deinit(struct summaries *summaries);
+struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run);
+// Notes that a task of the run has ended. If the list is full, drops the oldest run with a warning.
+void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task,
+                    const struct ledger_root *root);
+void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run); // if it is listed
+
+#endif

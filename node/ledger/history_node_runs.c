@@ -1,0 +1,80 @@
+#include "node/ledger/history_node_runs.h"
+
+#include "proto/record/spread_settings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static bool is_recorded(const void *context, const struct history_item *row)
+{
+    (void)context;
+    return !row->is_derived;
+}
+
+static bool is_not_lone_run(const void *wanted, const struct history_item *row)
+{
+    return !row->is_derived || row->is_task || row->task_count > 1 ||
+           (wanted && history_is_same_run(row, wanted));
+}
+
+static void add_derived(struct history *history, const struct history_item *like, struct node_id target)
+{
+    struct history_item row = {.incarnation = like->incarnation,
+                               .key = like->key,
+                               .last_due_ms = like->key.due_ms,
+                               .count = 1,
+                               .at_ms = history_time_ms(like),
+                               .is_derived = true};
+    row.key.target = target;
+    memcpy(row.job, like->job, sizeof row.job);
+    *APPEND(history->items, history->count, history->capacity) = row;
+}
+
+// Adds a row for each run in which some node started a task. The history must be sorted by run.
+static void add_runs(struct history *history, const struct history_nodes *nodes)
+{
+    const size_t count = history->count;
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        const struct history_item *rows = history->items, *earliest = NULL;
+        bool has_begun = false, has_row = false;
+        for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
+            const struct history_item *row = &rows[end];
+            has_row |= node_id_is_zero(&row->key.target) || spread_task_of(&row->key.target).number;
+            has_begun |= !history_never_ran(row);
+            if (!earliest || history_time_ms(row) < history_time_ms(earliest))
+                earliest = row;
+        }
+        has_begun |= nodes->wanted && history_is_same_run(&rows[first], nodes->wanted);
+        if (earliest && has_begun && !has_row && nodes->is_per_node(nodes->context, earliest))
+            add_derived(history, earliest, (struct node_id){{0}});
+    }
+}
+
+static void add_absent_tasks(struct history *history, size_t at, const struct history_nodes *nodes)
+{
+    size_t count = 0;
+    AUTO_FREE struct node_id *expected = nodes->find_expected(nodes->context, &history->items[at], &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct history_item *run = &history->items[at];
+        if (!FIND_BY(run + 1, run->task_count, key.target, &expected[i]))
+            add_derived(history, run, expected[i]);
+    }
+}
+
+void history_group_nodes(struct history *history, const struct history_nodes *nodes)
+{
+    history_keep(history, is_recorded, NULL);
+    history_sort_by_run(history);
+    const size_t recorded_count = history->count;
+    add_runs(history, nodes);
+    if (history->count > recorded_count) {
+        history_isolate(history, recorded_count, nodes->find_trigger, nodes->context);
+        history_sort_by_run(history);
+        for (size_t i = history->count; i-- > 0;)
+            if (history->items[i].is_derived && !history->items[i].is_task)
+                add_absent_tasks(history, i, nodes);
+        history_sort_by_run(history);
+        history_keep(history, is_not_lone_run, nodes->wanted);
+    }
+    history_sort(history);
+}
