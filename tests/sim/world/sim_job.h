@@ -45,7 +45,9 @@ struct sim_job {
     enum definition_retry_on retry_on;
     const char *node;              // NULL for any node
     const char *not_node, *prefer; // node names, or NULL
-    const char *needs;             // required feature, or NULL
+    struct labels where;
+    int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
+    const char *needs;      // required feature, or NULL
     uint32_t retry_times;
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;

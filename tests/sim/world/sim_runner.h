@@ -24,6 +24,7 @@ struct sim_work {
     uint64_t mark_bytes;   // mark=: output offset at which "MARK" is printed
     int32_t exit_code;     // exit=
     uint32_t fails;        // fails=: number of initial attempts that exit with 1
+    size_t failing_node;   // failing-node=: number, from 1, of the node on which every attempt exits with 1
     int32_t signal;        // signal=: it dies of this signal
     bool is_oom;           // oom: it is killed at its memory limit
     bool ignores_term;     // deaf: ignores TERM

@@ -42,6 +42,8 @@ static struct sim_work work_of(const struct definition *definition)
             work.exit_code = (int32_t)number;
         else if (strncmp(word, "fails=", 6) == 0)
             work.fails = (uint32_t)number;
+        else if (strncmp(word, "failing-node=", 13) == 0)
+            work.failing_node = (size_t)number;
         else if (strncmp(word, "signal=", 7) == 0)
             work.signal = (int32_t)number;
         else if (strcmp(word, "oom") == 0)
@@ -291,7 +293,8 @@ static void end_after(struct sim_runner *runner, struct sim_run *run, uint64_t d
 static void plan_end(struct sim_runner *runner, struct sim_run *run, uint64_t for_ms)
 {
     const struct sim_work *work = &run->work;
-    run->end_exit = run->start.attempt <= work->fails ? 1 : work->exit_code;
+    bool fails = run->start.attempt <= work->fails || work->failing_node == runner->node->index + 1;
+    run->end_exit = fails ? 1 : work->exit_code;
     if (work->signal || work->is_oom) {
         run->end_exit = -1;
         run->end_signal = work->is_oom ? SIGNAL_KILL : work->signal;

@@ -154,6 +154,45 @@ static void result_older_than_the_schedule_is_denied(void **state)
     support_attack_denied(runner, &start, 4, "before this schedule began");
 }
 
+static void task_of_one_node_starts_no_single_job(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    result.occurrence.target = (struct node_id){{1, 2, 3, 4, 5, 6, 7, 8}};
+    assert_false(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    result.occurrence.target = node_id_of(&runner->node.key);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "do not satisfy");
+}
+
+static void each_run_of_a_range_proves_one_start(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    static const uint32_t none_ms[1] = {0};
+    struct ledger_result range = result_of("main/up", support_runner_due(), LEDGER_OK);
+    const struct ledger_result second = result_of("main/up", range.occurrence.due_ms + 1, LEDGER_OK);
+    struct buffer body = {0}, envelope = {0};
+    range.count = 2;
+    range.step_ms = 1;
+    range.late_ms = range.took_ms = none_ms;
+    ledger_results_encode(&range, 1, &body);
+    envelope_sign(&runner->node, ENVELOPE_RESULT, buffer_view(&body), &envelope);
+    start.cause_record = occurrence_of(&second);
+    for (uint16_t position = 3; position-- > 1;) {
+        support_runner_send(runner, &(struct frame){.kind = FRAME_PROOF,
+                                                    .cause = start.cause_record,
+                                                    .position = position,
+                                                    .data = buffer_view(&envelope)});
+        assert_int_equal(support_runner_wait(runner, BIT(FRAME_RECORD_ACK))->ok, position < range.count);
+    }
+    support_attack_started(runner, &start);
+    buffer_deinit(&body);
+    buffer_deinit(&envelope);
+}
+
 static void same_result_starts_the_job_once(void **state)
 {
     struct support_runner *runner = *state;
@@ -223,6 +262,8 @@ int main(int argc, char **argv)
         TEST(result_of_a_single_shard_is_rejected),
         TEST(result_not_signed_by_a_node_is_rejected),
         TEST(result_older_than_the_schedule_is_denied),
+        TEST(task_of_one_node_starts_no_single_job),
+        TEST(each_run_of_a_range_proves_one_start),
         TEST(same_result_starts_the_job_once),
         TEST(fan_in_needs_all_upstream_results),
         TEST(dependent_starts_are_rate_limited_per_hour),

@@ -1,0 +1,315 @@
+// scenario_node_runs.c - runs of a job on every node: their outcome, their downstream jobs, and later labels.
+#include "tests/sim/world/scenario.h"
+
+#include <string.h>
+
+static const char *const DUMP[] = {"main/dump"}, *const PACK[] = {"main/pack"};
+static const struct definition_trigger AFTER_DUMP = {.kind = DEFINITION_AFTER, .jobs = DUMP, .job_count = 1};
+static const struct definition_trigger AFTER_PACK = {.kind = DEFINITION_AFTER, .jobs = PACK, .job_count = 1};
+static const struct definition_trigger AFTER_BAD_DUMP = {
+    .kind = DEFINITION_AFTER, .jobs = DUMP, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+static const struct label SENSOR = {"role", "sensor"};
+
+struct report { // the newest run in an answer
+    enum ledger_status status;
+    struct reason_text reason;
+    size_t run_count, task_count;
+};
+
+static void collect(const struct control_reply *reply, void *context)
+{
+    struct report *report = context;
+    const struct control_run *run = &reply->is.run;
+    if (reply->kind == CONTROL_REPLY_WHY && !report->run_count++)
+        *report = (struct report){reply->is.why.status, reason_text(reply->is.why.reason), 1, 0};
+    if (reply->kind != CONTROL_REPLY_RUN)
+        return;
+    if (run->is_task)
+        report->task_count += report->run_count <= 1;
+    else if (!report->run_count++)
+        *report = (struct report){run->status, reason_text(run->reason), 1, 0};
+}
+
+// Like scenario_request(), but also accepts an answer that is incomplete because a node is offline.
+static struct report ask(struct sim_node *node, struct control_request request)
+{
+    struct report report = {0};
+    request.job = "main/dump";
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
+    assert_true(answer->is_done);
+    for (size_t i = 0; i < answer->count; i++) {
+        struct arena arena = {0};
+        struct control_reply reply;
+        sim_answer_get(answer, i, &arena, &reply);
+        collect(&reply, &report);
+        arena_deinit(&arena);
+    }
+    sim_answer_free(answer);
+    return report;
+}
+
+// Asserts that `runs` and `why` give this outcome of the last run on every node that is up.
+static void assert_run(struct sim *sim, enum ledger_status status, const char *reason)
+{
+    static const enum control_request_kind kinds[] = {CONTROL_RUNS, CONTROL_WHY};
+    for (size_t i = 0; i < 2 * sim->node_count; i++) {
+        if (!sim->nodes[i / 2]->core)
+            continue;
+        const struct report report = ask(sim->nodes[i / 2], (struct control_request){.kind = kinds[i % 2]});
+        assert_string_equal(report.reason.text, reason);
+        assert_int_equal(report.status, status);
+        assert_int_equal(report.task_count, sim->node_count);
+    }
+}
+
+// Starts four nodes with `dump` on each, due every ten minutes from 10:10 on, and two downstream jobs.
+static struct sim *begin(uint64_t seed, struct sim_job dump)
+{
+    struct sim *sim = scenario_begin(seed, 4, "2026-09-22 10:08:20");
+    dump.name = "dump";
+    dump.every_ms = MINUTES(10);
+    dump.spread = DEFINITION_SPREAD_ALL;
+    scenario_define(sim->nodes[0], &dump);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "merge", .waits = &AFTER_DUMP});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "warn", .waits = &AFTER_BAD_DUMP});
+    return sim;
+}
+
+static void assert_downstream(const struct sim *sim, size_t merges, size_t warnings)
+{
+    assert_int_equal(scenario_starts(sim, "merge"), merges);
+    assert_int_equal(scenario_starts(sim, "warn"), warnings);
+}
+
+static void downstream_job_runs_once_after_the_last_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, (struct sim_job){.work = {"for=1000", "spread=60000"}});
+    scenario_until(sim, "2026-09-22 10:11:05");
+    assert_downstream(sim, 1, 0);
+    assert_string_equal(sim->check->starts[4].job, "main/merge");
+    for (size_t i = 0; i < 4; i++)
+        assert_in_range(sim->check->starts[4].started_ms, sim->check->starts[i].ended_ms, UINT64_MAX);
+    assert_run(sim, LEDGER_OK, "4 of 4 nodes ok");
+    scenario_run_now(sim->nodes[1], "dump");
+    sim_run(sim, SECONDS(70));
+    assert_downstream(sim, 2, 0);
+    assert_run(sim, LEDGER_OK, "4 of 4 nodes ok");
+    scenario_end(sim);
+}
+
+static void one_failed_node_fails_the_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, (struct sim_job){.work = {"for=1000", "failing-node=3"}});
+    scenario_until(sim, "2026-09-22 10:21:00");
+    assert_run(sim, LEDGER_FAILED, "1 of 4 nodes failed");
+    assert_downstream(sim, 0, 2);
+    struct control_request request = {.kind = CONTROL_RUNS, .failed = true};
+    for (size_t i = 0; i < 4; i++) {
+        request.node = sim->nodes[i]->identity->name;
+        assert_int_equal(ask(sim->nodes[0], request).run_count, i == 2 ? 2 : 0);
+    }
+    assert_int_equal(
+        ask(sim->nodes[0], (struct control_request){.kind = CONTROL_LOGS, .failed = true}).task_count, 1);
+    scenario_end(sim);
+}
+
+static void run_is_open_until_its_retries_end(void **state)
+{
+    (void)state;
+    struct sim *sim =
+        begin(3, (struct sim_job){.work = {"fails=1"}, .retry_times = 1, .retry_delay_ms = MINUTES(2)});
+    scenario_until(sim, "2026-09-22 10:11:30");
+    assert_run(sim, LEDGER_OPEN, "0 ok, 4 in progress");
+    assert_downstream(sim, 0, 0);
+    scenario_until(sim, "2026-09-22 10:13:00");
+    assert_downstream(sim, 1, 0);
+    scenario_end(sim);
+}
+
+// Each node in turn is the offline one, so that one of them is the replica that writes the summaries.
+static void offline_node_is_awaited_until_its_window_closes(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct sim *sim = begin(4, (struct sim_job){.catch_up_within_ms = MINUTES(5)});
+        sim_run(sim, SECONDS(10));
+        sim_node_kill(sim->nodes[i]);
+        scenario_until(sim, "2026-09-22 10:12:00");
+        assert_run(sim, LEDGER_MISSED, "3 ok, 1 offline");
+        assert_downstream(sim, 0, 0);
+        sim_node_start(sim->nodes[i]);
+        scenario_until(sim, "2026-09-22 10:14:00");
+        assert_downstream(sim, 1, 0);
+        sim_node_kill(sim->nodes[i]);
+        scenario_until(sim, "2026-09-22 10:24:50");
+        assert_downstream(sim, 1, 0);
+        scenario_until(sim, "2026-09-22 10:36:00");
+        assert_downstream(sim, 1, 2);
+        sim_node_start(sim->nodes[i]);
+        sim_run(sim, MINUTES(2));
+        assert_run(sim, LEDGER_MISSED, "1 of 4 nodes did not finish");
+        assert_downstream(sim, 1, 2);
+        scenario_end(sim);
+    }
+}
+
+static void summary_survives_a_restart_of_any_node(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 8; i++) {
+        struct sim *sim = begin(5, (struct sim_job){.work = {"for=1000"}});
+        scenario_until(sim, "2026-09-22 10:10:01");
+        sim_run(sim, i / 4 ? SECONDS(20) : 150);
+        sim_node_kill(sim->nodes[i % 4]);
+        sim_run(sim, SECONDS(2));
+        sim_node_start(sim->nodes[i % 4]);
+        sim_run(sim, MINUTES(3));
+        assert_downstream(sim, 1, 0);
+        scenario_end(sim);
+    }
+}
+
+static void job_on_every_node_follows_node_by_node(void **state)
+{
+    (void)state;
+    for (size_t failing = 0; failing < 2; failing++) {
+        struct sim *sim =
+            begin(6, (struct sim_job){.work = {"spread=30000", failing ? "failing-node=2" : NULL}});
+        scenario_define(
+            sim->nodes[0],
+            &(struct sim_job){.name = "pack", .waits = &AFTER_DUMP, .spread = DEFINITION_SPREAD_ALL});
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_PACK});
+        scenario_until(sim, "2026-09-22 10:15:00");
+        assert_int_equal(scenario_starts(sim, "pack"), 4 - failing);
+        assert_int_equal(scenario_starts(sim, "ship"), 1 - failing);
+        scenario_end(sim);
+    }
+}
+
+static void downstream_job_runs_after_each_quiet_run(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(7, 3, "2026-09-22 10:00:20");
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "merge", .waits = &AFTER_DUMP, .node = sim->nodes[1]->identity->name});
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "dump", .every_ms = 2000, .node = sim->nodes[1]->identity->name});
+    scenario_until(sim, "2026-09-22 10:01:01");
+    assert_true(scenario_starts(sim, "dump") >= 15);
+    assert_int_equal(scenario_starts(sim, "merge"), scenario_starts(sim, "dump"));
+    scenario_end(sim);
+}
+
+// The upstream job's node has not heard of the downstream job, so it coalesces its results.
+static void coalesced_range_counts_as_each_of_its_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(8, 2, "2026-09-22 10:00:20");
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "dump", .every_ms = 2000, .node = sim->nodes[1]->identity->name});
+    sim_run(sim, SECONDS(5));
+    scenario_partition(sim, 1, 2);
+    scenario_until(sim, "2026-09-22 10:01:01");
+    const size_t before = scenario_starts(sim, "dump");
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "merge", .waits = &AFTER_DUMP, .node = sim->nodes[0]->identity->name});
+    scenario_until(sim, "2026-09-22 10:01:31");
+    sim_net_heal_all(sim);
+    scenario_until(sim, "2026-09-22 10:02:41");
+    assert_int_equal(scenario_starts(sim, "merge"), scenario_starts(sim, "dump") - before);
+    scenario_end(sim);
+}
+
+static void set_label(struct sim_node *node, uint64_t serial, const struct label *label)
+{
+    struct node_record record = {.node_key = node->identity->signer.key,
+                                 .labels = {label, label != NULL},
+                                 .weight = 100,
+                                 .serial = serial,
+                                 .at_ms = sim_wall_ms(node->sim),
+                                 .authority_number = 1};
+    struct sim_record signed_ = {0};
+    struct buffer body = {0};
+    memcpy(record.name, node->identity->name, sizeof record.name);
+    memset(record.salt, (int)(node->index + 1), sizeof record.salt);
+    node_record_encode(&record, &body);
+    signed_.id =
+        envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &signed_.envelope);
+    buffer_deinit(&body);
+    assert_int_equal(sim_client_put(node->sim, node, signed_), SIM_PUT_ADDED);
+}
+
+static void assert_no_past(struct sim *sim, size_t starts)
+{
+    for (size_t restarts = 0; restarts < 2; restarts++) {
+        sim_run(sim, SECONDS(30));
+        assert_int_equal(scenario_starts(sim, "dump"), starts);
+        const struct report report = ask(sim->nodes[0], (struct control_request){.kind = CONTROL_RUNS});
+        assert_int_equal(report.status, LEDGER_OK);
+        assert_int_equal(
+            ask(sim->nodes[0], (struct control_request){.kind = CONTROL_RUNS, .failed = true}).run_count, 0);
+        sim_node_kill(sim->nodes[1]);
+        sim_node_start(sim->nodes[1]);
+    }
+}
+
+static void later_label_creates_no_past(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(9, 2, "2026-09-22 10:08:20");
+    struct sim_job dump = {
+        .name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL, .where = {&SENSOR, 1}};
+    set_label(sim->nodes[0], 2, &SENSOR);
+    scenario_define(sim->nodes[0], &dump);
+    scenario_until(sim, "2026-09-22 10:22:00");
+    set_label(sim->nodes[1], 2, &SENSOR);
+    assert_no_past(sim, 2);
+    scenario_until(sim, "2026-09-22 10:31:00");
+    assert_run(sim, LEDGER_OK, "2 of 2 nodes ok");
+    set_label(sim->nodes[1], 3, NULL);
+    scenario_until(sim, "2026-09-22 10:52:00");
+    set_label(sim->nodes[1], 4, &SENSOR);
+    assert_no_past(sim, 6);
+    scenario_end(sim);
+}
+
+static void wider_selector_creates_no_past(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 2, "2026-09-22 10:08:20");
+    struct sim_job dump = {
+        .name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL, .where = {&SENSOR, 1}};
+    set_label(sim->nodes[0], 2, &SENSOR);
+    scenario_define(sim->nodes[0], &dump);
+    scenario_until(sim, "2026-09-22 10:22:00");
+    dump.where.count = 0;
+    dump.nodes_since_ms = sim_wall_ms(sim);
+    scenario_define(sim->nodes[0], &dump);
+    assert_no_past(sim, 2);
+    scenario_until(sim, "2026-09-22 10:31:00");
+    assert_run(sim, LEDGER_OK, "2 of 2 nodes ok");
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(downstream_job_runs_once_after_the_last_node),
+        cmocka_unit_test(one_failed_node_fails_the_run),
+        cmocka_unit_test(run_is_open_until_its_retries_end),
+        cmocka_unit_test(offline_node_is_awaited_until_its_window_closes),
+        cmocka_unit_test(summary_survives_a_restart_of_any_node),
+        cmocka_unit_test(job_on_every_node_follows_node_by_node),
+        cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
+        cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
+        cmocka_unit_test(later_label_creates_no_past),
+        cmocka_unit_test(wider_selector_creates_no_past),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
