@@ -28,8 +28,8 @@ const didNotRun = (row) => !row.node || ["missed", "blocked", "skipped"].include
 // retries are fetched separately and added as rows.
 async function loadRuns(query, signal) {
     const answer = await ask("/v1/runs", { ...query, limit: PAGE_LIMIT, fields: FIELDS }, { signal });
-    // A fan-out run has no command; only its tasks are drawn
-    const rows = runsWithTasks(answer).filter((row) => !row.part_count);
+    // A fan-out run has no command; only its tasks are drawn, once their nodes have recorded them
+    const rows = runsWithTasks(answer).filter((row) => !row.part_count && (!row.part || row.run || row.outcome));
     const duplicated = rows.filter((row) => row.duplicate_count), known = new Set(duplicated.map((row) => row.run));
     for (let until_ms = duplicated[0]?.due_ms; until_ms; ) {
         const more = { ...query, since_ms: duplicated.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };

@@ -8,7 +8,7 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,reason,claimed,started,ended,is_part,duplicate_of";
+export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,reason,claimed,started,ended,is_part,part_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
@@ -19,7 +19,7 @@ export const runsOf = (answer) =>
 const remarkOf = (run) => [
     run.count > 1 && count(run.count, "due time"),
     run.duplicate_of && "duplicate run",
-    run.outcome && run.reason,
+    (run.outcome || run.part_count) && run.reason,
 ].filter(Boolean).join("; ");
 
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
@@ -30,7 +30,7 @@ export const RunTable = ({ runs, hasJob }) => (
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time((hasJob ? endMsOf : timeOf)(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={outcomeOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
-        ["Node", (run) => <NodeLink name={run.node} />, hasJob ? "node wide" : "node"],
+        ["Node", (run) => (run.part_count ? count(run.part_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />
 );

@@ -58,7 +58,7 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
             ["Outcome", (row) => <State word={outcomeOf(row)} />],
             ["Node", (row) => <NodeLink name={row.node} />],
             ["Duration", (row) => row.started_ms > 0 && duration(tookMs(row, now)), "tight"],
-            ["Reason", (row) => row.outcome && row.reason, "wide"],
+            ["Reason", (row) => (row.outcome || !row.run) && row.reason, "wide"],
         ]} />
     </Section>
 );

@@ -313,6 +313,11 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->has_run = row.has_run;
         why->trigger = row.trigger;
         why->trigger_text = row.trigger_text;
+        const struct history_run *named = NULL;
+        if (due->is_derived && answer->run_prefix[0] && api_find_run(answer, &named)) {
+            why->run = named->run; // a run on every node has no id but those of its tasks
+            why->has_run = true;
+        }
     } else if (is_pruned(answer, job, why)) {
         absence = history_end_reason(&answer->history_end);
         why->reason = absence.packed;

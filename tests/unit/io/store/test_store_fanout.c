@@ -53,8 +53,9 @@ static void tasks_of_a_run_count_as_one_due_time(void **state)
                         &(struct effect_write){.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .keep_runs = 2});
     support_store_settle(fixture);
     assert_int_equal(count_newest(100), 7);
-    put_tasks(4, rolled + 1, 3); // one run per node, without a fan-out run
-    assert_int_equal(count_newest(2), 2);
+    put_tasks(4, rolled + 1, 3); // a run on every node has records only of its tasks
+    assert_int_equal(count_newest(1), 3);
+    assert_int_equal(count_newest(2), 6);
 }
 
 int main(void)
