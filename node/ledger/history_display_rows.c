@@ -212,7 +212,7 @@ static int64_t task_rank(const struct history_item *due)
 {
     if (!due->is_task || spread_task_of(&due->key.target).number)
         return due->task_count ? -1 : 0;
-    return due->is_derived ? INT64_MAX : due->run_count ? due->runs[0].claimed_ms : due->at_ms;
+    return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
 
 static int newest_first(const void *a, const void *b)

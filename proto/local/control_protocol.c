@@ -170,6 +170,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(200, struct control_run, ok_count),
     CODEC_ANY(201, struct control_run, failed_count),
     CODEC_ANY(202, struct control_run, offline_count),
+    CODEC_ANY(203, struct control_run, is_per_node),
     CODEC_ANY(26, struct control_run, is_task),
     CODEC_ANY(27, struct control_run, task_number),
     CODEC_TEXT(28, struct control_run, task_text, LIMIT_TEXT_SIZE_MAX),

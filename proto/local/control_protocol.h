@@ -254,6 +254,7 @@ struct control_run {
     uint32_t task_count; // number of known tasks if the run is split into shards or over nodes, otherwise 0
     uint32_t ok_count, failed_count, offline_count; // of those tasks (node/ledger/run_outcome.h)
     bool is_task;          // this row is one task (a shard, or one node's part) of the run listed before it
+    bool is_per_node;      // the run or task is of a job on every node, so each task was scheduled on its own
     uint32_t task_number;  // task number from 1, or 0 if not numbered
     const char *task_text; // label of a task, such as "shard 3/8", or "" if not a task
 };

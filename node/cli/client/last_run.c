@@ -42,9 +42,9 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
         if (row->is_task && wants_task && has_failed)
             copy_newest(&last, row);
         wants_task &= row->is_task && !has_failed;
-        if (is_over || row->is_task || !(has_failed || (row->failed_count && !row->has_run)))
+        if (is_over || row->is_task || !(has_failed || (row->failed_count && row->is_per_node)))
             continue;
-        wants_task = !last.count && !row->has_run;
+        wants_task = !last.count && row->is_per_node;
         if (!last.count)
             copy_newest(&last, row);
         last.count += MAX_OF(row->count, (uint64_t)1);

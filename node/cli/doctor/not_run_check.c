@@ -230,7 +230,11 @@ void not_run_check_job(struct doctor_context *doctor, const struct trust *trust,
     struct tally tallies[OBSTACLE_COUNT] = {0};
     add_current_state(doctor, trust, facts);
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        if (row->is_task || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
+        // Of a run on every node, the tasks say why. An offline node is reported as such.
+        bool has_reason = row->is_per_node
+                              ? row->is_task && reason_code(row->reason) != REASON_TASK_NODE_OFFLINE
+                              : !row->is_task;
+        if (!has_reason || !ledger_status_is(row->status, LEDGER_IS_NOT_RUN) ||
             !facts_is_of_interest(facts, doctor, row))
             continue;
         struct tally *tally = &tallies[obstacle_of(row)];

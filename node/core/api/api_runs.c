@@ -16,6 +16,7 @@
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -285,13 +286,15 @@ static void name_task(const struct api *api, const struct history_item *due, cha
         snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }
 
-static void reply_due(struct api *api, const struct answer *answer, const struct history_item *due)
+static void reply_due(struct api *api, const struct answer *answer, const struct history_item *due,
+                      const struct history_item *run)
 {
     struct api_row_texts texts;
     char task[TASK_TEXT_SIZE];
     struct control_run row = api_run_row(api, due, &texts);
     name_task(api, due, task);
     row.task_text = task;
+    row.is_per_node = run->is_derived;
     reply_row(api, answer, &row);
 }
 
@@ -340,11 +343,29 @@ bool api_select_node(struct api *api, struct answer *answer, const struct contro
     return true;
 }
 
+struct named_task {
+    const char *node;
+    const struct history_item *row;
+};
+
+static int by_node(const void *a, const void *b)
+{
+    const struct named_task *left = a, *right = b;
+    int order = strcmp(left->node, right->node);
+    return order ? order : (left->row > right->row) - (left->row < right->row);
+}
+
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout)
 {
+    AUTO_FREE struct named_task *tasks = base_alloc(fanout->task_count + 1, sizeof *tasks);
+    size_t count = 0;
     for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
         if (is_task_selected(api, answer, task))
-            reply_due(api, answer, task);
+            tasks[count++] = (struct named_task){fleet_node_name(api->fleet, &task->key.target), task};
+    if (fanout->is_derived) // the tasks of a run on every node have no order of their own
+        qsort(tasks, count, sizeof *tasks, by_node);
+    for (size_t i = 0; i < count; i++)
+        reply_due(api, answer, tasks[i].row, fanout);
 }
 
 // Sends every attempt of a due time that ran more than once. Later attempts are marked as duplicates of the
@@ -459,7 +480,7 @@ bool api_reply_if_match(struct api *api, const struct answer *answer, const stru
     if (answer->duplicates) {
         reply_duplicates(api, answer, due);
     } else {
-        reply_due(api, answer, due);
+        reply_due(api, answer, due, due);
         api_reply_tasks(api, answer, due);
     }
     return true;
@@ -547,7 +568,7 @@ void api_wait_done(struct api *api, struct answer *answer)
         history_deinit(&answer->history);
         return;
     }
-    reply_due(api, answer, dues);
+    reply_due(api, answer, dues, dues);
     api_reply_tasks(api, answer, dues);
     answer_close(api->answers, answer, api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
 }

@@ -24,8 +24,8 @@
 
 #include <string.h>
 
-// Below the client ids of ingest/open_settlement.c and ingest/retired_schedules.c
-#define CLIENT (UINT64_MAX - SETTLEMENT_QUERY_MAX - 1)
+// Above every id of a real client, and far below those that node/core/ingest uses for its own queries
+#define CLIENT (UINT64_MAX / 2 + 1)
 
 // A run that gets no new record is checked less and less often, for nodes that have gone offline.
 enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };

@@ -71,7 +71,8 @@ class Suspend(three_nodes.ThreeNodeCase):
         caught_up = [due for due, _, node, _ in starts if node == owner.name and slept_ms + 1000 < due < woke_ms - 5000]
         self.assertFalse(caught_up, "the node ran stale due times")
         for node in self.nodes:
-            rows = [row for row in three_nodes.wait_settled(node, "each") if owner.name in (row["node"], row["owner"])]
+            rows = [row for row in history.of_nodes(three_nodes.wait_settled(node, "each"))
+                    if owner.name in (row["node"], row["owner"])]
             history.check_every_due_time_once(rows, 1000)
 
     def check_event_log(self, owner, slept_ms, woke_ms):

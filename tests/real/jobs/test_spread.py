@@ -27,7 +27,7 @@ class EveryNode(three_nodes.ThreeNodeCase):
         # The isolated node's runs must be reported as unknown, because no other node can know them.
         answer = self.nodes[0].ask("runs", "each", "--limit", "30", status=fleet.PARTIAL)
         self.assertEqual((answer["complete"], answer["unreachable"]), (False, ["bert"]))
-        self.assertFalse([row for row in answer["items"] if row["node"] == "bert" and row["outcome"] and
+        self.assertFalse([row for row in history.of_nodes(answer["items"]) if row["node"] == "bert" and row["outcome"] and
                           history.ms_of(row["due"]) > cut_ms + 1000], "another node recorded an outcome for the isolated node")
         self.fleet.network.plug(away.index)
         healed_ms = three_nodes.now_ms()
@@ -45,7 +45,7 @@ class EveryNode(three_nodes.ThreeNodeCase):
             dues = sorted(due for due, _, node, _ in starts if node == name and cut_ms < due < healed_ms)
             self.assertTrue(dues and dues[-1] - dues[0] == (len(dues) - 1) * 1000, f"{name} missed due times of {job}")
         for node in self.nodes:
-            rows = three_nodes.wait_settled(node, job)
+            rows = history.of_nodes(three_nodes.wait_settled(node, job))
             for name in names:
                 own = [row for row in rows if name in (row["node"], row["owner"])]
                 count = history.check_every_due_time_once(own, 1000)
@@ -58,10 +58,36 @@ class EveryNode(three_nodes.ThreeNodeCase):
         again."""
         self.fleet.network.unplug(away.index)
         for node in self.others(away):
-            rows = node.ask("runs", "each", "--limit", "10000", status=fleet.PARTIAL)["items"]
+            rows = history.of_nodes(node.runs("each", status=fleet.PARTIAL))
             own = [row for row in rows if row["node"] == away.name and history.ms_of(row["due"]) <= healed_ms]
             history.check_every_due_time_once(own, 1000)
             self.assertFalse([row for row in own if not row["outcome"]])
+
+
+class Outcome(three_nodes.ThreeNodeCase):
+    def test_every_command_reports_the_run_on_all_nodes(self):
+        anna, _, cleo = self.nodes
+        anna.add("check", "--at", "in 5h", "--spread", "all", "--shell", 'echo on $KATYDID_NODE; test $KATYDID_NODE != "$1"')
+        anna.add("merge", "--after", "check", "--node", "anna", "--", "true")
+        anna.add("pack", "--after", "check", "--spread", "all", "--", "true")
+        self.assertIn("failed: 1 of 3 nodes failed", anna.run("run", "check", "--wait", "--", "bert", status=fleet.FAILED).stdout)
+        why = anna.ask("why", "check")
+        self.assertEqual((why["outcome"], {task["node"]: task["outcome"] for task in why["parts"]}),
+                         ("failed", {"anna": "ok", "bert": "failed", "cleo": "ok"}))
+        self.assertEqual(anna.run("logs", "check").stdout, "on bert\n")
+        self.assertEqual(anna.run("logs", "check", "--node", "cleo").stdout, "on cleo\n")
+        anna.run("logs", "check", "--node", "nobody", status=fleet.NOT_FOUND)
+
+        anna.run("run", "check", "--wait", "--", "nobody")
+        self.assertEqual(anna.run("logs", "check", "--failed").stdout, "on bert\n")
+        self.assertEqual([[task["outcome"] for task in row["parts"]] for row in anna.runs("check", "--node", "bert")],
+                         [["ok"], ["failed"]])
+        fleet.wait_until(lambda: anna.ended("merge", "ok"), 20, "the job on one node follows the whole run")
+        fleet.wait_until(lambda: [row["parts_ok"] for row in anna.runs("pack")] == [3, 2], 20, "each node follows its own task")
+        self.assertEqual(len(anna.runs("merge")), 1)
+
+        cleo.stop()
+        self.assertIn("missed: 2 ok, 1 offline", anna.run("run", "check", "--wait", "--", "nobody", status=fleet.FAILED).stdout)
 
 
 class Placement(three_nodes.ThreeNodeCase):

@@ -124,7 +124,8 @@ class Chaos:
             runs, repeats = (node.ask("runs", job, "--limit", "10000", *options, status=None) or {}
                              for options in ([], ["--duplicates"]))
             if runs.get("complete") and repeats.get("complete"):
-                view["rows"][job] = runs["items"]
+                is_per_node = self.workload.jobs[job].get("is_per_node")
+                view["rows"][job] = history.of_nodes(runs["items"]) if is_per_node else runs["items"]
                 view["duplicates"] += [row["run"] for row in repeats["items"]]
             else:
                 view["incomplete"].append(job)

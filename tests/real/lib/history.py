@@ -24,6 +24,12 @@ def due_times(rows):
     return sorted(found, key=lambda due: due[0])
 
 
+def of_nodes(rows):
+    """Returns the rows of a job on every node with each run replaced by the tasks that its nodes have recorded."""
+    return [task for row in rows for task in row["parts"] or [row] if task["reason_code"] != "task_not_started" and
+            (task["run"] or task["reason_code"] != "task_node_offline")]
+
+
 def outcomes(rows):
     """Returns the number of due times for each outcome."""
     counted = {}
