@@ -18,6 +18,13 @@ struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence
     return (struct occurrence_id){hasher_finish(&hasher)};
 }
 
+struct occurrence_id occurrence_id_of_run(const struct ledger_occurrence *occurrence)
+{
+    struct ledger_occurrence run = *occurrence;
+    run.target = (struct node_id){{0}};
+    return occurrence_id_of(&run);
+}
+
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt)
 {

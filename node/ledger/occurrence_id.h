@@ -15,6 +15,8 @@ enum {
 };
 
 struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence);
+// Returns the id that the occurrence has without its target, which all tasks of a run share.
+struct occurrence_id occurrence_id_of_run(const struct ledger_occurrence *occurrence);
 // Returns the id of the run in which `node`, in `generation`, executes `attempt` (counted from 1).
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);

@@ -151,13 +151,6 @@ bool row_single(const struct event_row *row, uint32_t position, struct event_row
     return true;
 }
 
-struct occurrence_id row_run_occurrence(const struct event_row *row)
-{
-    struct ledger_occurrence run = *row_occurrence(row);
-    run.target = (struct node_id){{0}};
-    return occurrence_id_of(&run);
-}
-
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id)
 {
     return run->attempt != attempt ? run->attempt < attempt : memcmp(&run->id, id, sizeof *id) < 0;

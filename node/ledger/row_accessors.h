@@ -59,8 +59,6 @@ bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret);
 // Gets run number `position` of a result as a result of its own. A skip record counts as one run, whatever it
 // covers. Returns false if `position` is out of range.
 bool row_single(const struct event_row *row, uint32_t position, struct event_row *ret);
-// Returns the id of the row's run, which all tasks of that run share.
-struct occurrence_id row_run_occurrence(const struct event_row *row);
 // Defines the order of an occurrence's runs: by attempt number, then by run id.
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id);
 

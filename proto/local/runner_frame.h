@@ -160,7 +160,8 @@ struct frame {
     struct frame_start start;
     struct frame_preflight preflight; // PREFLIGHT: the requested check
     struct hash record; // in RECORD_ACK and NEED frames: id of the record acknowledged or requested
-    // In a PROOF frame: hash that identifies the set of upstream results that together trigger one start
+    // In a PROOF frame: the cause of the start. `record` is then the occurrence id of the run to be started,
+    // without its target, because downstream jobs with one cause may go by different results.
     struct hash cause;
     uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record

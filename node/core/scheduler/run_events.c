@@ -39,13 +39,15 @@ enum {
 
 bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
 {
+    bool is_sent = false;
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && attempts_is_event(&run->key) && hash_equal(&run->key.cause, cause))
-            return completions_prove(schedule->sources, job, &run->key);
+        if (job && run->state != RUN_RUNNING && attempts_is_event(&run->key) &&
+            hash_equal(&run->key.cause, cause))
+            is_sent |= completions_prove(schedule->sources, job, &run->key);
     }
-    return false;
+    return is_sent;
 }
 
 // Builds the reason stored with a run's result: the runner's reason for how the run ended, followed by what

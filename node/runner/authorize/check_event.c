@@ -14,6 +14,7 @@
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/member_change_hash.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/watchers_supervisor.h"
 
@@ -234,7 +235,8 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
-    const struct proofs_cause *proof = proofs_find_cause(&verified->proofs, &check->start->cause_record);
+    const struct occurrence_id run = occurrence_id_of_run(&check->occurrence);
+    const struct proofs_cause *proof = proofs_find_cause(&verified->proofs, &run.hash);
     struct upstream_result results[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     int64_t ended_ms = 0;
     size_t count = trigger->all ? trigger->job_count : 1;

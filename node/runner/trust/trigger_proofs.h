@@ -47,7 +47,7 @@ struct proofs_result {
 };
 
 struct proofs_cause {
-    struct hash cause;
+    struct hash cause; // identifies the downstream run that the results trigger (FRAME_PROOF)
     struct proofs_result *results[LIMIT_UPSTREAM_COUNT_MAX]; // owned; NULL for a result not yet received
 };
 

@@ -292,7 +292,7 @@ static struct proofs_result result_of(const struct event_row *row)
     const struct ledger_occurrence *occurrence = row_occurrence(row);
     struct proofs_result result = {.signer = row->signer,
                                    .is_task = !node_id_is_zero(&occurrence->target),
-                                   .upstream = {.occurrence = row_run_occurrence(row),
+                                   .upstream = {.occurrence = occurrence_id_of_run(occurrence),
                                                 .due_ms = occurrence->due_ms,
                                                 .root = row_root(row),
                                                 .status = row_status(row),
@@ -355,5 +355,5 @@ void verified_add_result(struct verified_records *verified, const struct frame *
     if (problem)
         ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        proofs_add_result(&verified->proofs, &frame->cause, frame->upstream_index, &result);
+        proofs_add_result(&verified->proofs, &frame->record, frame->upstream_index, &result);
 }

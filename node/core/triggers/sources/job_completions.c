@@ -15,6 +15,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
@@ -175,7 +176,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     item->result.job = item->occurrence.job;
-    item->result.occurrence = row_run_occurrence(row);
+    item->result.occurrence = occurrence_id_of_run(&item->occurrence);
     item->result.due_ms = item->occurrence.due_ms;
     item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
@@ -503,7 +504,9 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
         const struct completions_item *item = view.items[found.chosen[i]];
         if (!node_id_equal(&item->signer, &sources->self->id))
             runner_feed_node(sources->self, &item->signer);
+        const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,
+                                    .record = occurrence_id_of_run(&downstream).hash,
                                     .cause = key->cause,
                                     .upstream_index = (uint8_t)i,
                                     .index = (uint16_t)item->index,

@@ -57,6 +57,13 @@ static struct hash occurrence_of(const struct ledger_result *result)
     return occurrence_id_of(of).hash;
 }
 
+static struct hash downstream_of(const struct hash *cause)
+{
+    const struct ledger_occurrence run = {
+        .job = "main/down", .incarnation = 1, .schedule_version = 1, .cause = *cause};
+    return occurrence_id_of(&run).hash;
+}
+
 // Signs `result` with `signer` and sends it to the runner as proof for `cause`. Returns true if the runner
 // accepts it.
 static bool send_proof(struct support_runner *runner, const struct envelope_signer *signer,
@@ -65,8 +72,11 @@ static bool send_proof(struct support_runner *runner, const struct envelope_sign
     struct buffer body = {0}, envelope = {0};
     ledger_results_encode(result, 1, &body);
     envelope_sign(signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
-    const struct frame frame = {
-        .kind = FRAME_PROOF, .cause = *cause, .upstream_index = place, .data = buffer_view(&envelope)};
+    const struct frame frame = {.kind = FRAME_PROOF,
+                                .cause = *cause,
+                                .record = downstream_of(cause),
+                                .upstream_index = place,
+                                .data = buffer_view(&envelope)};
     support_runner_send(runner, &frame);
     const struct frame *answer = support_runner_wait(runner, BIT(FRAME_RECORD_ACK));
     buffer_deinit(&body);
@@ -184,6 +194,7 @@ static void each_run_of_a_range_proves_one_start(void **state)
     for (uint16_t position = 3; position-- > 1;) {
         support_runner_send(runner, &(struct frame){.kind = FRAME_PROOF,
                                                     .cause = start.cause_record,
+                                                    .record = downstream_of(&start.cause_record),
                                                     .position = position,
                                                     .data = buffer_view(&envelope)});
         assert_int_equal(support_runner_wait(runner, BIT(FRAME_RECORD_ACK))->ok, position < range.count);
