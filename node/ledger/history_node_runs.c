@@ -21,6 +21,7 @@ static void add_derived(struct history *history, const struct history_item *like
 {
     struct history_item row = {.incarnation = like->incarnation,
                                .key = like->key,
+                               .root = like->root,
                                .last_due_ms = like->key.due_ms,
                                .count = 1,
                                .at_ms = history_time_ms(like),

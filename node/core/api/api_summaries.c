@@ -107,7 +107,7 @@ static void write_summary(struct api *api, const struct job *job, const struct s
     const struct occurrence_id id = occurrence_id_of(&item->run);
     const struct reason reason = run_outcome_explain(outcome, "nodes");
     struct ledger_result result = {.occurrence = item->run,
-                                   .root = item->run.due_ms ? (struct ledger_root){0} : item->root,
+                                   .root = item->run.due_ms ? (struct ledger_root){0} : run->root,
                                    .run = run_id_of(&id, &api->self->id, api->self->generation, 1),
                                    .attempt = 1,
                                    .status = outcome->status,

@@ -253,13 +253,12 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
 {
     const struct ledger_occurrence *task = row_occurrence(row);
     const struct job *job = jobs_find(sources->jobs, task->job);
-    const struct ledger_root root = row_root(row);
     if (!job || !job->row || !job->spec.is_per_node || job->incarnation != task->incarnation ||
         !node_id_equal(&task->target, &row->signer))
         return false;
     if (row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
-        summaries_note(&sources->summaries, sources->self, task, &root);
+        summaries_note(&sources->summaries, sources->self, task);
     return node_id_equal(&task->target, &sources->self->id);
 }
 

@@ -27,8 +27,7 @@ struct summaries_item *summaries_find(const struct summaries *summaries, const s
     return NULL;
 }
 
-void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task,
-                    const struct ledger_root *root)
+void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task)
 {
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
@@ -44,8 +43,6 @@ void summaries_note(struct summaries *summaries, struct self *self, const struct
         item = APPEND(summaries->items, summaries->count, summaries->capacity);
         *item = (struct summaries_item){.run = run, .check_ms = UINT64_MAX};
     }
-    if (ledger_root_is_zero(&item->root))
-        item->root = *root;
     item->noted_ms = self->now_ms;
     item->check_ms = MIN_OF(item->check_ms, self->now_ms + GATHER_MS);
     summaries->check_ms = MIN_OF(summaries->check_ms, item->check_ms);

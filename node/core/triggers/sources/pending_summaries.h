@@ -15,10 +15,9 @@ enum { SUMMARIES_COUNT_MAX = 4096 };
 
 struct summaries_item {
     struct ledger_occurrence run; // its target is zero
-    struct ledger_root root;
-    uint64_t noted_ms; // monotonic time at which a record of one of its tasks last arrived
-    uint64_t check_ms; // monotonic time at which to read the run's records
-    bool asks_fleet;   // the local records are not enough to decide, so the next query goes to all nodes
+    uint64_t noted_ms;            // monotonic time at which a record of one of its tasks last arrived
+    uint64_t check_ms;            // monotonic time at which to read the run's records
+    bool asks_fleet; // the local records are not enough to decide, so the next query goes to all nodes
 };
 
 struct summaries {
@@ -34,8 +33,7 @@ struct summaries {
 void summaries_deinit(struct summaries *summaries);
 struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run);
 // Notes that a task of the run has ended. If the list is full, drops the oldest run with a warning.
-void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task,
-                    const struct ledger_root *root);
+void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task);
 void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run); // if it is listed
 
 #endif
