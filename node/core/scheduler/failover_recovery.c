@@ -330,6 +330,10 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
         at_ms = ended->ended_ms;
     else if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
         at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
+    // Only the runner that saw a file change can start its run.
+    if (attempts_is_event(&due->key) && cause_kind(schedule->sources, job, due->key.trigger) == FRAME_FILE &&
+        due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id))
+        return false;
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
     if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
         return false;

@@ -261,6 +261,28 @@ static void unclaimed_due_time_needs_no_recovery(void **state)
     assert_false(recovery_if_claimed(&core->schedule, scenario.job, &key));
 }
 
+static void run_for_changed_files_awaits_no_offline_node(void **state)
+{
+    (void)state;
+    static const struct definition_trigger on_file = {
+        .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
+    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
+    struct definition definition = support_definition("ingest");
+    definition.triggers = &on_file;
+    struct job *job = support_core_job(core, &definition);
+    assert_true(schedule_fire(&core->schedule, job, 0, &(struct hash){{1}}));
+    const struct attempts_key key = job->pending.items[0].key;
+    jobs_clear_pending(&core->jobs, job); // as after a restart
+    support_core_advance(core, 1000);
+    support_core_lose(core, &other);
+    job->evidence.takeover_ms = core->self.now_ms;
+    job->evidence.known.horizon_ms = job->evidence.known.lost_ms = (int64_t)core->self.now_ms;
+    job->evidence.replica_ms = core->self.now_ms;
+    assert_int_equal(evidence_at(&core->jobs, job, core->self.wall_ms - 1000), EVIDENCE_AWAITED);
+    assert_true(recovery_if_claimed(&core->schedule, job, &key));
+    assert_int_equal(job->pending.count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -279,6 +301,7 @@ int main(void)
         SUPPORT_CORE_TEST(a_failed_run_is_tried_again_after_its_delay),
         SUPPORT_CORE_TEST(paused_job_is_not_retried),
         SUPPORT_CORE_TEST(claim_learned_after_takeover_waits_for_the_next_takeover),
+        SUPPORT_CORE_TEST(run_for_changed_files_awaits_no_offline_node),
         SUPPORT_CORE_TEST(unclaimed_due_time_needs_no_recovery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
