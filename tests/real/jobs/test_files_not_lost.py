@@ -79,7 +79,8 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("resume", "ingest")
         self.wait_open_run()
         self.one.run("set", "ingest", "--quiet-for", "200ms", "--wait-limit", "1s")
-        fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 30, "a run gives up waiting")
+        codes = lambda: {row["reason_code"] for row in self.one.ended("ingest", "missed")}
+        self.assertEqual(fleet.wait_until(codes, 30, "a run gives up waiting"), {"wait_limit_queue"})
         self.one.run("set", "ingest", "--unset", "wait-limit")
         self.wait_open_run()
         self.assertEqual(self.handled(), [])

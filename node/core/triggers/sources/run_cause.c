@@ -172,6 +172,10 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
     case DEFINITION_BOOT:
         return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:
+        // The schedule may have been edited during a run for changed files.
+        if (cause_trigger_kind(sources, job, key->trigger) == DEFINITION_FILE &&
+            !event_set_find(&sources->self->events, &key->cause))
+            return reason_make(REASON_BY_FILE);
         return custom_events_explain(sources, &key->cause);
     case DEFINITION_MEMBER:
         return member_events_explain(sources, &key->cause);
