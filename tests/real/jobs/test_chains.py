@@ -102,7 +102,7 @@ class OneNode(fleet_case.FleetCase):
 class ThreeNodes(three_nodes.ThreeNodeCase):
     def test_retry_repeats_only_the_failed_tasks(self):
         node, mended, seen = self.nodes[0], self.fleet.path("mended"), self.fleet.path("seen")
-        kinds = {"shards": (("--shards", "3"), "$KATYDID_SHARD", "1")}
+        kinds = {"shards": (("--shards", "3"), "$KATYDID_SHARD", "1"), "all": (("--spread", "all"), "$KATYDID_NODE", "bert")}
         for name, (options, task, bad) in kinds.items():
             node.add(name, "--every", "30d", *options, "--shell",
                      f"echo {name}-{task} >> {seen}; test {task} != {bad} -o -e {mended}")
@@ -114,7 +114,7 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         for name in kinds:
             self.assertEqual(outcomes(self.nodes[2].ask("retry", name, "--chain")), {f"after-{name}": "ok"})
         with open(seen) as tasks:
-            self.assertEqual(tasks.read().split(), ["shards-1"])
+            self.assertEqual(tasks.read().split(), ["shards-1", "all-bert"])
 
 
 if __name__ == "__main__":

@@ -148,16 +148,16 @@ static void join_survives_restarts_and_fires_once(void **state)
 static void new_owner_gets_the_results_of_an_open_join(void **state)
 {
     (void)state;
-    struct sim *sim = scenario_begin(5, 3, "2026-09-22 02:29:00");
+    struct sim *sim = scenario_begin(5, 8, "2026-09-22 02:29:00");
     struct sim_job a = daily("a", "2026-09-22 02:30:00");
     a.node = "n1";
     define(sim, a);
-    define(sim, daily("b", "2026-09-22 03:45:00"));
-    scenario_until(sim, "2026-09-22 03:40:00");
+    define(sim, daily("b", "2026-09-22 02:36:00"));
+    scenario_until(sim, "2026-09-22 02:32:00");
     define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .prefer = "n2"});
     sim_run(sim, MINUTES(1));
     sim_node_power_cut(sim->nodes[1]);
-    scenario_until(sim, "2026-09-22 03:46:00");
+    scenario_until(sim, "2026-09-22 02:37:00");
     assert_int_equal(scenario_starts(sim, "join"), 1);
     sim_node_switch_on(sim->nodes[1]);
     sim_run(sim, MINUTES(2));
