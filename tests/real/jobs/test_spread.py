@@ -88,6 +88,7 @@ class Outcome(three_nodes.ThreeNodeCase):
 
         cleo.stop()
         self.assertIn("missed: 2 ok, 1 offline", anna.run("run", "check", "--wait", "--", "nobody", status=fleet.FAILED).stdout)
+        fleet.wait_until(lambda: "2 ok, 1 offline" in anna.run("jobs", status=None).stdout, 20, "`jobs` counts the nodes")
 
 
 class Placement(three_nodes.ThreeNodeCase):

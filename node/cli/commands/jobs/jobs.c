@@ -28,6 +28,7 @@ struct row {                // one table row; its strings live in the list's are
     // True if the job is running on any node. `job.running` is not enough, because it covers only this node
     // and also counts suspended (frozen) runs.
     bool has_running;
+    bool is_per_node;
     // The job's first run that is queued or suspended, or NULL if none
     const struct control_queue_entry *waiting;
 };
@@ -67,6 +68,7 @@ static void add_row(struct list *list, const struct job_view *view)
                         .when = copy_text(list, (const char *)when.data),
                         .where = copy_text(list, (const char *)where.data),
                         .reason = "",
+                        .is_per_node = view->signed_.definition.spread == DEFINITION_SPREAD_ALL,
                         .rank = rank_of(view->row),
                         .index = list->count};
     row->job.job = copy_text(list, view->job);
@@ -112,14 +114,39 @@ static void add_queue_state(const struct client *client, struct list *list)
         add_entry(list, &list->queues.entries[i]);
 }
 
+// Shows the outcome and the counts of the last run of a job on every node, unless that run succeeded. The
+// job's own row has only what the nodes that answered say about themselves.
+static bool add_counts(struct client *client, struct list *list, struct row *row)
+{
+    struct control_reply reply;
+    bool is_found = false, is_added = false;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = row->job.job, .limit = 2});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *run = &reply.is.run;
+        if (is_found || run->is_task || run->status == LEDGER_OPEN)
+            continue;
+        is_found = true;
+        is_added = run->task_count && run->status != LEDGER_OK;
+        if (!is_added)
+            continue;
+        row->job.last_status = run->status;
+        row->job.last_due_ms = run->due_ms;
+        row->reason = copy_text(list, reason_text(run->reason).text);
+    }
+    return is_added;
+}
+
 static void add_reasons(struct client *client, struct list *list)
 {
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; i < list->count; i++)
-        if (list->rows[i].rank == RANK_FAILED && !list->rows[i].job.problem[0]) {
-            const struct last_run last = last_run_fetch(client, list->rows[i].job.job, until_ms);
-            list->rows[i].reason = copy_text(list, last.reason);
-        }
+    for (size_t i = 0; i < list->count; i++) {
+        struct row *row = &list->rows[i];
+        bool may_have_counts = row->is_per_node && (row->rank == RANK_FAILED || list->has_unreachable);
+        if (may_have_counts && clock_now_ms() <= until_ms && add_counts(client, list, row))
+            continue;
+        if (row->rank == RANK_FAILED && !row->job.problem[0])
+            row->reason = copy_text(list, last_run_fetch(client, row->job.job, until_ms).reason);
+    }
 }
 
 // Returns true if the job's last result may be out of date, because the node that schedules the job did not
