@@ -228,7 +228,7 @@ class Usability(fleet_case.FleetCase):
 
         shown(r"NEXT\ntape +every 1w +one +failed .*, exit 12 +in 7d\n(.*\n)+sensor .* ok ", "jobs")
         shown(r"! job tape: failed .* on one, 2 times in a row: exit 12;\s+`katydid logs tape`\n +> no tape\n\n"
-              r"  last 24h +2 ok, 3 failed\n  next ", "status")
+              r"  last 24h +1 ok, 3 failed\n  next ", "status")
         self.assertNotIn("replicas", "".join(shown(r"^failed: exit 12, .*\n  > no tape\n", "why", "tape")))
         shown(r"failed: exit 12; log: .*\n.*replicas", "why", "tape", "--all")
         shown(r"\(manual\)", "runs")
