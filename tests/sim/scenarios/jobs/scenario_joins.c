@@ -166,6 +166,26 @@ static void new_owner_gets_the_results_of_an_open_join(void **state)
     scenario_end(sim);
 }
 
+static void join_on_a_node_without_the_upstream_history_gets_it(void **state)
+{
+    (void)state;
+    static const char *const NAMES[] = {"n1", "n2", "n3", "n4", "n5"};
+    struct sim *sim = scenario_begin(7, COUNT_OF(NAMES), "2026-09-22 02:29:00");
+    struct core *core = sim->nodes[0]->core;
+    struct owner_rank rank;
+    size_t other = 0;
+    define(sim, daily("a", "2026-09-22 02:30:00"));
+    define(sim, daily("b", "2026-09-22 02:33:00"));
+    scenario_until(sim, "2026-09-22 02:32:00");
+    owner_rank(&core->jobs, jobs_find(&core->jobs, "main/a"), NULL, 0, &rank);
+    while (node_id_is_among(&sim->nodes[other]->identity->id, rank.nodes, rank.count))
+        other++;
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .node = NAMES[other]});
+    scenario_until(sim, "2026-09-22 02:34:00");
+    assert_int_equal(scenario_starts(sim, "join"), 1);
+    scenario_end(sim);
+}
+
 static void window_that_was_complete_before_the_join_needs_new_runs(void **state)
 {
     (void)state;
@@ -190,6 +210,7 @@ int main(void)
         cmocka_unit_test(backfill_of_a_failed_job_completes_the_window),
         cmocka_unit_test(join_survives_restarts_and_fires_once),
         cmocka_unit_test(new_owner_gets_the_results_of_an_open_join),
+        cmocka_unit_test(join_on_a_node_without_the_upstream_history_gets_it),
         cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
