@@ -71,6 +71,7 @@ static const struct command_option NOTIFY[] = {
     {"where", "K=V", .help = "send only from nodes that have this label", .default_text = "any node",
      .is_repeatable = true},
     {"node", "NAME", .help = "send only from this node"},
+    {"no-logs", NULL, .help = "do not quote a failed job's output, which may contain secrets"},
     {"no-test", NULL, .help = "do not send a test message"},
 };
 

@@ -163,11 +163,18 @@ const struct help_topic help_topics[] = {
      "frozen time does not count as run time.\n",
      DISCIPLINES},
     {"alerts", "notifications about failed jobs and offline nodes",
-     "An alert channel sends a message when a job starts failing, is missed or is blocked, or when "
+     "An alert channel sends a message when a job starts failing, is overdue or blocked, or when "
      "a node has been offline for 10 minutes (--after). It sends a reminder every day and a "
      "message on recovery.\n\n"
      "  katydid notify add phone https://ntfy.sh/my-alerts-x7\n"
      "  katydid notify add mail mailto:ops@example.org --job \"night/*\"\n\n"
+     "A job is overdue if a run has waited, been frozen or been skipped for longer than its grace, "
+     "unless a pause or a blackout is the reason. By default the grace is the schedule's period (at "
+     "least 10m, at most 1h), plus --wait-limit if set, plus three times the job's usual duration. "
+     "A running job gets its time limit on top, or 24h if it has none. With `--expect-within DUR`, "
+     "a run must end within DUR; `none` turns the check off.\n\n"
+     "Jobs that wait for an offline node are reported in that node's message. After `katydid label "
+     "NODE may-sleep=yes`, neither the node nor its jobs are reported while it is offline.\n\n"
      "Any node can send, and failed deliveries are retried. During a network partition, each side "
      "reports the other as offline. A channel is a job named notify/NAME, so `pause`, `runs`, "
      "`logs` and `export` work on it.\n",

@@ -134,8 +134,9 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_TEXT(41, struct control_job, where, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(42, struct control_job, conflict_total),
     CODEC_NUMBERS(43, struct control_job, next_times_ms, next_time_count, CONTROL_NEXT_TIME_COUNT, 0, 0),
-    CODEC_ANY(44, struct control_job, needs_attention),
     CODEC_ANY(48, struct control_job, is_unknown),
+    CODEC_NUMBER(230, struct control_job, health, 0, HEALTH_PROBLEM),
+    CODEC_ANY(231, struct control_job, retry_ms),
 };
 
 static const struct codec_field RUN_FIELDS[] = {

@@ -10,6 +10,7 @@
 #define PROTO_LOCAL_CONTROL_PROTOCOL_H
 
 #include "proto/record/authority_records.h"
+#include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
 
@@ -210,15 +211,16 @@ struct control_job {
     size_t conflict_count;
     const struct bytes *pauses; // envelopes
     size_t pause_count;
-    const char *problem; // why the job cannot run, or ""
+    const char *problem; // why the job cannot run or is overdue, or ""
     // When and on which nodes the job runs, as text; empty if the request listed jobs in `names`
     const char *when, *where;
     // Number of conflicting edits of the job; set even if the `conflicts` list is omitted
     uint32_t conflict_total;
     const int64_t *next_times_ms; // the job's next due times; set only in a reply to CONTROL_JOB
     size_t next_time_count;
-    bool needs_attention; // the last run failed, or the job has a problem other than a blackout
-    bool is_unknown;      // a node that runs the job did not answer, so its state may be out of date
+    enum health_state health;
+    int64_t retry_ms; // start time of the next retry, or 0 if none is pending
+    bool is_unknown;  // a node that runs the job did not answer, so its state may be out of date
 };
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.

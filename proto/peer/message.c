@@ -454,21 +454,39 @@ size_t message_promise_encode(const struct message_promise_job *jobs, size_t cou
 
 // ---- job health ----
 
+static void arena_string(struct wire *wire, struct arena *arena, const char **member)
+{
+    struct bytes text = wire->out && *member ? bytes_of_text(*member) : (struct bytes){0};
+    blob(wire, &text);
+    wire_check(wire, !wire->reader.failed && name_is_text(text, LIMIT_TEXT_SIZE_MAX));
+    if (!wire->out && !wire->failed)
+        *member = arena_text(arena, text);
+    wire_check(wire, *member != NULL);
+}
+
 static void health(struct wire *wire, struct arena *arena, void *item)
 {
     struct message_health *health = item;
-    (void)arena;
+    struct health_summary *summary = &health->summary;
+    int64_t *const times_ms[] = {&summary->bad_ms, &summary->good_ms, &summary->since_ms, &summary->last_ms,
+                                 &summary->retry_ms};
     job_name(wire, health->job);
     WIRE_NUMBER(wire, health->incarnation, 8);
-    WIRE_NUMBER(wire, health->bad_ms, 8);
-    WIRE_NUMBER(wire, health->good_ms, 8);
-    WIRE_NUMBER(wire, health->status, 1);
-    wire_check(wire, health->bad_ms >= 0 && health->bad_ms <= LIMIT_WALL_MS_MAX);
-    wire_check(wire, health->good_ms >= 0 && health->good_ms <= LIMIT_WALL_MS_MAX);
-    wire_check(wire, health->status < LEDGER_OK && !health->status == !health->bad_ms);
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
+        WIRE_NUMBER(wire, *times_ms[i], 8);
+        wire_check(wire, *times_ms[i] >= 0 && *times_ms[i] <= LIMIT_WALL_MS_MAX);
+    }
+    WIRE_NUMBER(wire, summary->state, 1);
+    WIRE_NUMBER(wire, summary->status, 1);
+    WIRE_NUMBER(wire, summary->last_status, 1);
+    wire_bool(wire, &summary->is_outage);
+    wire_check(wire, summary->state <= HEALTH_PROBLEM && summary->last_status <= LEDGER_OK);
+    wire_check(wire, summary->status < LEDGER_OK && !summary->status == !summary->bad_ms);
+    arena_string(wire, arena, &health->problem);
 }
 
-#define HEALTH_LIST(list) LIST((list).items, (list).count, 4 + 3 * 8 + 1, MESSAGE_LIST_MAX, health)
+#define HEALTH_ITEMS(items, count) LIST(items, count, 4 + 6 * 8 + 4 + 4, MESSAGE_LIST_MAX, health)
+#define HEALTH_LIST(list)          HEALTH_ITEMS((list).items, (list).count)
 
 int message_health_decode(struct bytes body, struct arena *arena, struct message_health_list *ret)
 {
@@ -535,16 +553,6 @@ void message_query_encode(const struct message_query *in, struct buffer *out)
     any_query(&wire, (struct message_query *)(uintptr_t)in);
 }
 
-static void arena_string(struct wire *wire, struct arena *arena, const char **member)
-{
-    struct bytes text = wire->out && *member ? bytes_of_text(*member) : (struct bytes){0};
-    blob(wire, &text);
-    wire_check(wire, !wire->reader.failed && name_is_text(text, LIMIT_TEXT_SIZE_MAX));
-    if (!wire->out && !wire->failed)
-        *member = arena_text(arena, text);
-    wire_check(wire, *member != NULL);
-}
-
 static void log_entry(struct wire *wire, struct arena *arena, void *item)
 {
     struct message_log_entry *log_entry = item;
@@ -559,16 +567,6 @@ static void started(struct wire *wire, struct arena *arena, void *item)
 {
     (void)arena;
     WIRE_NUMBER(wire, *(int64_t *)item, 8);
-}
-
-static void latest(struct wire *wire, struct arena *arena, void *item)
-{
-    struct message_latest *latest = item;
-    text(wire, latest->job, sizeof latest->job);
-    WIRE_NUMBER(wire, latest->due_ms, 8);
-    WIRE_NUMBER(wire, latest->status, 1);
-    wire_check(wire, latest->status <= LEDGER_OK);
-    arena_string(wire, arena, &latest->problem);
 }
 
 static void node(struct wire *wire, struct arena *arena, void *item)
@@ -591,7 +589,7 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
          .max_count = LIMIT_RUNNING_COUNT_MAX,
          .layout = started,
          .is_counted = true},
-        LIST(reply->latest, reply->latest_count, 4 + 8 + 1 + 4, MESSAGE_LIST_MAX, latest),
+        HEALTH_ITEMS(reply->latest, reply->latest_count),
         LIST(reply->offline, reply->offline_count, NODE_ID_SIZE, MESSAGE_OFFLINE_MAX, node),
         LIST(reply->queue.items, reply->queue.count, 4, MESSAGE_LIST_MAX, blob_item),
         HEALTH_LIST(reply->metrics.jobs),

@@ -17,6 +17,7 @@
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
+#include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
 enum message_type {
@@ -351,18 +352,12 @@ struct message_log_entry {
     const char *what;
 };
 
-struct message_latest { // the last outcome of a job
-    char job[NAME_JOB_SIZE];
-    int64_t due_ms;
-    enum ledger_status status;
-    const char *problem; // a problem with the job that only its owner can see, or ""; in the arena
-};
-
-struct message_health { // Health of one job, as reported for alerts (node/core/alerts/job_health.h).
+struct message_health { // one node's view of a job (node/core/alerts/health_check.h)
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
-    int64_t bad_ms, good_ms;
-    enum ledger_status status; // outcome of the last failure
+    struct health_summary summary;
+    // In a reply to a status query, why the job cannot run or is overdue; otherwise "". In the arena.
+    const char *problem;
 };
 struct message_health_list {
     struct message_health *items; // in the arena
@@ -391,7 +386,7 @@ struct message_reply {
     const struct run_id *live; // runs in progress on the replying node; set only in the last reply
     const int64_t *live_started_ms;
     size_t live_count;
-    struct message_latest *latest; // in the arena
+    struct message_health *latest; // in the arena
     size_t latest_count;
     const struct node_id *offline; // unreachable nodes that may hold more records; set only in the last reply
     size_t offline_count;

@@ -53,6 +53,18 @@
         "expire (--rate)") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
     ROW(RATE_EXPIRED, OTHER, "expired while waiting for the limit of {limit:number} runs an hour (--rate)") \
+    /* Overdue jobs */ \
+    ROW(UPSTREAM_MISSING, OTHER, "it depends on {upstream:job}, which does not exist") \
+    ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}") \
+    ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
+    ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
+    ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
+    ROW(OVERDUE_PREVIOUS_RUN, OTHER, "a run is waiting for the previous one to end") \
+    ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
+    ROW(OVERDUE_RUNNING, OTHER, "a run has not ended") \
+    ROW(OVERDUE_UNFINISHED, OTHER, "a run has no result") \
+    ROW(OVERDUE_UNCLAIMED, OTHER, "no node has started or skipped the run") \
+    ROW(OVERDUE_SKIPPED, OTHER, "skipped[: {cause:reason}]") \
     /* Occurrences that may have run on another node */ \
     ROW(EARLIER_RUNS_UNKNOWN, OTHER, \
         "earlier runs stay open until the nodes that may have run them answer[, such as {node}]") \
@@ -200,6 +212,7 @@
     ROW(BY_ALERT_ZONES_DIFFER, OTHER, "alert: time zone data differs between nodes") \
     ROW(BY_ALERT_ZONES_AGREE, OTHER, "alert: time zone data agrees again") \
     ROW(BY_ALERT_NODE_OFFLINE, OTHER, "alert: a node is offline") \
+    ROW(BY_ALERT_NODE_WAS_OFFLINE, OTHER, "alert: jobs missed runs while a node was offline") \
     ROW(BY_ALERT_NODE_ONLINE, OTHER, "alert: a node is back online")
 // clang-format on
 

@@ -186,9 +186,7 @@
     ROW(FINDING_AUTHORITY_FORK, OTHER, \
         "the root key signed two different authority log entries with the same number; find out who has a " \
         "copy of it") \
-    ROW(FINDING_LONG_WAIT, OTHER, \
-        "job {job:job} has been queued on this node for more than an hour; `katydid queue` shows what is " \
-        "ahead of it, and `katydid agent --slots` adds capacity") \
+    ROW(FINDING_JOB_OVERDUE, OTHER, "job {job:job}: {problem:reason}; see `katydid doctor {job}`") \
     ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; see `katydid why {job}`") \
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
         "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \

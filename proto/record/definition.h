@@ -66,6 +66,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
 // Value that stands for `time_limit: none`; it is ten years
 #define DEFINITION_TIME_LIMIT_MS_NONE  LIMIT_PERIOD_MS_MAX
+#define DEFINITION_EXPECT_MS_NONE      LIMIT_PERIOD_MS_MAX // stands for `expect_within: none`
 #define DEFINITION_GRACE_MS_DEFAULT    10000LL
 #define DEFINITION_KEEP_MS_DEFAULT     (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT   10000 // a week of a job that runs every minute

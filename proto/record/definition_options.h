@@ -54,6 +54,7 @@ enum definition_preemptible {
     FIELD(63, SPAN, length_ms, LIMIT_PERIOD_MS_MAX)                                                          \
     FIELD(64, WORD, preemptible, DEFINITION_PREEMPTIBLE_NO)                                                  \
     FIELD(66, SPAN, wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX)                                             \
+    FIELD(230, SPAN, expect_within_ms, LIMIT_PERIOD_MS_MAX)                                                  \
     FIELD(67, COUNT, max_parallel, LIMIT_PARALLEL_COUNT_MAX)                                                 \
     FIELD(70, SIZE, memory_limit_bytes, UINT64_C(1) << 44)                                                   \
     FIELD(71, MILLI, cpu_limit_milli, 1024000)                                                               \

@@ -39,7 +39,7 @@ WRITERS = {
     "job_ranking": ["node/core/job/owner_ranking.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_saved_state.c"],
     "job_late_claims": ["node/core/ingest/late_claims.c"],
-    "job_outcomes": ["node/core/replication/ledger_writer.c"],
+    "job_outcomes": ["node/core/job/job_outcomes.c"],
     "job_reported": ["node/core/api/api.c"],
     "job_health": ["node/core/alerts/job_health.c", "node/core/alerts/health_report.c"],
 }

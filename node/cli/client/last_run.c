@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/core/job/jobs.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -11,7 +10,7 @@ enum { READ_SIZE_MIN = 64 * 1024 }; // this many bytes of a log are read even if
 
 bool last_run_failed(const struct control_job *row)
 {
-    return jobs_is_failure(&(struct job_last){row->last_due_ms, row->last_status});
+    return health_is_bad(row->health) && ledger_status_is(row->last_status, LEDGER_IS_PROBLEM);
 }
 
 static void copy_newest(struct last_run *last, const struct control_run *row)
@@ -38,7 +37,7 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
         const struct control_run *row = &reply.is.run;
         row_count += !row->is_task;
         is_over |= last.count && !row->is_task && row->status == LEDGER_OK;
-        bool has_failed = jobs_is_failure(&(struct job_last){row->due_ms, row->status});
+        bool has_failed = ledger_status_is(row->status, LEDGER_IS_PROBLEM);
         if (row->is_task && wants_task && has_failed)
             copy_newest(&last, row);
         wants_task &= row->is_task && !has_failed;

@@ -23,7 +23,7 @@ struct last_run {
     bool has_more;  // true if there may be more failures than `count`
 };
 
-// Returns true if the job's last run counts as failed, by the same rule that `katydid status` uses.
+// Returns true if the agent calls the job unhealthy and its history has a failure to show for that.
 bool last_run_failed(const struct control_job *row);
 
 // Fetches details of the job's most recent failure. `until_ms` is a deadline on clock_now_ms().

@@ -43,13 +43,11 @@ static struct job_facts *find(const struct survey *survey, const char *job)
 
 // ---- screening ----
 
-static void find_absent_upstreams(const struct survey *survey, struct job_facts *facts)
+static void find_paused_upstream(const struct survey *survey, struct job_facts *facts)
 {
     for (size_t i = 0; i < facts->upstream_count; i++) {
         const struct job_facts *upstream = find(survey, facts->upstreams[i]);
-        if (!upstream)
-            facts->missing = name_short_job(facts->upstreams[i]);
-        else if (upstream->is_paused)
+        if (upstream && upstream->is_paused)
             facts->paused_upstream = upstream;
     }
 }
@@ -73,7 +71,7 @@ static void find_blockers(const struct survey *survey)
     const int depth_max = 16; // longest dependency chain that is followed
     bool has_more = true;
     for (size_t i = 0; i < survey->count; i++)
-        find_absent_upstreams(survey, &survey->jobs[i]);
+        find_paused_upstream(survey, &survey->jobs[i]);
     for (int depth = 0; has_more && depth < depth_max; depth++) {
         has_more = false;
         for (size_t i = 0; i < survey->count; i++)
@@ -127,9 +125,9 @@ enum urgency { NEEDS_ACTION, BLOCKED_UPSTREAM, HAD_PROBLEM, PAUSED, HEALTHY };
 
 static enum urgency urgency_of(const struct job_facts *facts)
 {
-    if (facts->has_failed || not_run_check_is_stuck(facts))
+    if (facts->health == HEALTH_FAILED || not_run_check_is_stuck(facts))
         return facts->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
-    if (facts->is_paused || facts->problem[0] || facts->paused_upstream)
+    if (facts->is_paused || facts->problem[0] || facts->paused_upstream || facts->health == HEALTH_ASLEEP)
         return PAUSED;
     return facts->is_suspect || facts->queued || facts->has_conflict ? HAD_PROBLEM : HEALTHY;
 }

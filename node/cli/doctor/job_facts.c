@@ -7,18 +7,6 @@
 #include "node/calendar/instant.h"
 #include "node/cli/client/last_run.h"
 
-// Returns the reason why the job cannot run, or "" if there is none. Prefers what the local agent knows, and
-// otherwise uses what the node that owns the job has reported.
-static const char *problem_of(struct doctor_context *doctor, const struct job_view *view)
-{
-    for (size_t i = 0; !view->row->problem[0] && i < doctor->problem_count; i++) {
-        const struct control_problem *finding = &doctor->problems[i];
-        if (strcmp(finding->subject, view->job) == 0 && reason_find(finding->text, REASON_FINDING_REPORTED))
-            return doctor_copy(doctor, reason_string(finding->text, "problem").text);
-    }
-    return doctor_copy(doctor, view->row->problem);
-}
-
 // Collects the upstream jobs that must succeed for this job to run. Collects none if the job can also become
 // due in another way, and skips wildcard patterns.
 static void collect_upstreams(struct job_facts *facts, struct doctor_context *doctor,
@@ -41,9 +29,11 @@ void facts_init(struct job_facts *facts, struct doctor_context *doctor, const st
     *facts = (struct job_facts){
         .job = job,
         .name = name_short_job(job),
-        .problem = problem_of(doctor, view),
+        .problem = doctor_copy(doctor, view->row->problem),
         .when = doctor_copy(doctor, view->row->when),
         .is_paused = view->row->paused,
+        .health = view->row->health,
+        .retry_ms = view->row->retry_ms,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->fanout.kind,

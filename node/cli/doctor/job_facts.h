@@ -16,6 +16,8 @@ struct job_facts {
     const char *job, *name; // "namespace/name", and the short form that users type
     const char *problem;    // encoded reason (proto/reason/reason.h) why the job cannot run, or "" if it can
     const char *when;       // description of the job's schedule
+    enum health_state health; // as decided by the agent
+    int64_t retry_ms;         // start time of the next retry, or 0
     bool is_paused;
     bool has_failed;   // true if the job's last run failed and the job is not paused
     bool is_each;      // true if every node schedules and runs the job itself
@@ -32,7 +34,6 @@ struct job_facts {
     size_t upstream_count, upstream_capacity;
 
     const struct job_facts *blocker;          // an upstream job that failed or cannot run, or NULL
-    const char *missing;                      // name of an upstream job that does not exist, or NULL
     const struct job_facts *paused_upstream;  // an upstream job that is paused, or NULL
     const struct control_queue_entry *queued; // queue entry of a waiting run of this job, or NULL
     size_t alike_count;       // number of other jobs with the same problem, reported with this one

@@ -162,7 +162,7 @@ static void add_waiting(struct doctor_context *doctor, const struct job_facts *f
 {
     const struct control_queue_entry *entry = facts->queued;
     const struct report_finding finding = {
-        .kind = "late", .job = facts->job, .needs_action = entry->waited_ms >= PROBLEMS_WAIT_MS};
+        .kind = "late", .job = facts->job, .needs_action = facts->health == HEALTH_OVERDUE};
     report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, entry->node,
                entry->group[0] ? "" : ", which is at capacity",
                queue_row_sentence(entry, doctor->now_ms).text);

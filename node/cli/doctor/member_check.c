@@ -150,7 +150,8 @@ static size_t add_probes(const struct doctor_context *doctor, enum control_state
 {
     for (size_t i = 0; i < doctor->member_count && count < TCP_CLIENT_TRY_COUNT_MAX; i++) {
         const struct control_member *member = &doctor->members[i];
-        if (member->self || member->state != state || is_indirect(member))
+        if (member->self || member->state != state || is_indirect(member) ||
+            (state == CONTROL_DEAD && health_may_sleep(&member->labels)))
             continue;
         probes[count] = (struct probe){.member = member};
         if (member->path == CONTROL_PATH_OUTBOUND_ONLY ||

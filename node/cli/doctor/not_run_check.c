@@ -11,8 +11,7 @@ bool not_run_check_is_stuck(const struct job_facts *facts)
 {
     if (facts->is_paused)
         return reason_code(facts->problem) == REASON_SELF_PAUSED;
-    return facts->blocker || facts->missing ||
-           (facts->problem[0] && reason_class(facts->problem) != REASON_CLASS_BLACKOUT);
+    return facts->blocker || (facts->problem[0] && health_is_bad(facts->health));
 }
 
 // Returns true if `problem` only says that the job is triggered more often than its rate limit allows. Such a
@@ -25,6 +24,8 @@ static bool is_rate_limited(const char *problem)
 // Returns what the problem means for the job, such as "will not run".
 static const char *effect_of(const char *problem, bool is_plural)
 {
+    if (reason_code(problem) == REASON_OVERDUE)
+        return is_plural ? "need attention" : "needs attention";
     if (reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
         return is_plural ? "have open runs" : "has open runs";
     return is_rate_limited(problem) ? "hit a rate limit" : "will not run";
@@ -55,6 +56,10 @@ static void advise_problem(struct doctor_context *doctor, const struct job_facts
     const char *problem = facts->problem;
     if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&doctor->report, "katydid resume %s", facts->name);
+    else if (reason_find(problem, REASON_OVERDUE_SKIPPED) || reason_find(problem, REASON_OVERDUE_UNCLAIMED))
+        report_command(&doctor->report, "katydid why %s", facts->name);
+    else if (reason_code(problem) == REASON_OVERDUE)
+        report_command(&doctor->report, "katydid queue");
     else if (reason_class(problem) == REASON_CLASS_BLACKOUT)
         report_command(&doctor->report, "katydid next %s", facts->name);
     else if (is_rate_limited(problem) || reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
@@ -116,10 +121,10 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                    effect_of(facts->problem, facts->alike_count > 0),
                    local_time_reason_brief(doctor->zone.zone, facts->problem, doctor->now_ms).text);
         advise_problem(doctor, facts);
-    } else if (facts->missing) {
-        report_add(&doctor->report, &finding, "%s will not run: it depends on %s, which does not exist",
-                   facts->name, facts->missing);
-        report_command(&doctor->report, "katydid edit %s", facts->name);
+    } else if (facts->health == HEALTH_ASLEEP) {
+        report_add(&doctor->report, &finding, "%s waits for its node, which is allowed to sleep",
+                   facts->name);
+        report_command(&doctor->report, "katydid members");
     } else if (blocker) {
         report_add(&doctor->report, &finding, "%s did not run: it depends on %s, which %s", facts->name,
                    blocker->name,

@@ -374,6 +374,9 @@ const struct job_key job_keys[] = {
     {"wait_limit", NULL, PLAIN(wait_limit_ms),
      OPTION("wait-limit", "DUR", "give up on a run that has waited this long to start",
             .default_text = "23h")},
+    {"expect_within", NULL, PLAIN(expect_within_ms),
+     OPTION("expect-within", "DUR|none", "report the job as overdue if a run has not ended this long after it "
+            "was due", .default_text = "see `katydid help alerts`")},
 
     {"retry", "times", JOB(NUMBER, retry_times, LIMIT_RETRY_COUNT_MAX),
      OPTION("retry", "N", "retry a failed or timed-out run up to N times", .default_text = "0",

@@ -7,14 +7,14 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
-#include "node/core/job/jobs.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
 enum {
     TAIL_SIZE = 16 * 1024,
-    ROW_COUNT = 100, // number of history rows to fetch
+    NAMED_JOB_COUNT = 5, // jobs named in an alert about their node
+    ROW_COUNT = 100,     // number of history rows to fetch
     // Tolerance for finding the run that an alert refers to. The history lists an event-triggered run under
     // the time when it was assigned to a node, which may be slightly later than the alert's time.
     CLAIM_MS = 2000,
@@ -153,9 +153,20 @@ static int find_job(struct client *client, const struct alert *alert, struct fin
     return client_end(client);
 }
 
+// Asks all nodes why the job is overdue or cannot run, since this node may not know.
+static void find_problem(struct client *client, struct findings *found)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){
+                            .kind = CONTROL_JOBS, .search = name_short_job(found->job), .failed = true});
+    while (client_next(client, CONTROL_REPLY_JOB, &reply))
+        if (strcmp(reply.is.job.job, found->job) == 0)
+            found->problem = arena_text(&found->arena, bytes_of_text(reply.is.job.problem));
+}
+
 static bool has_failed(const struct control_run *row)
 {
-    return jobs_is_failure(&(struct job_last){row->due_ms, row->status});
+    return ledger_status_is(row->status, LEDGER_IS_PROBLEM);
 }
 
 // Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the
@@ -262,12 +273,23 @@ static void format_job_alert(struct client *client, const struct alert *alert, c
         add_line(message, "katydid runs %s", name);
         return;
     }
+    if (alert->status == ALERT_OVERDUE) {
+        set_title(message, "%s%s is overdue", alert->kind == ALERT_REMINDER ? "still: " : "", name);
+        add_line(message, "%s",
+                 found->problem[0]
+                     ? local_time_reason(zone_file_local().zone, found->problem, clock_wall_ms()).text
+                     : print_format("overdue since %s", time_text(alert->bad_ms).text).text);
+        add_last_success(found, message);
+        buffer_add_u8(&message->text, '\n');
+        add_line(message, "katydid doctor %s", name);
+        return;
+    }
     set_title(message, "%s%s %s%s", alert->kind == ALERT_REMINDER ? "still: " : "", name,
               describe_end(alert, found).text, alert->kind == ALERT_TRANSIENT ? ", and has recovered" : "");
     add_facts(alert, found, message);
     if (found->success.last_due_ms > alert->bad_ms)
         add_last_success(found, message);
-    if (row->output_bytes)
+    if (row->output_bytes && message->has_logs)
         add_tail(client, &row->run, message);
     buffer_add_u8(&message->text, '\n');
     if (channel)
@@ -284,6 +306,9 @@ static int write_job_alert(struct client *client, const struct alert *alert, str
     int status = find_job(client, alert, &found);
     if (status == COMMAND_DONE && found.job[0]) {
         snprintf(message->subject, sizeof message->subject, "%s", name_short_job(found.job));
+        if (alert->kind != ALERT_RECOVERED &&
+            (alert->status == ALERT_OVERDUE || (alert->status == LEDGER_BLOCKED && !found.problem[0])))
+            find_problem(client, &found);
         find_rows(client, alert, &found);
         format_job_alert(client, alert, &found, message);
     }
@@ -293,7 +318,25 @@ static int write_job_alert(struct client *client, const struct alert *alert, str
 
 // --- nodes ---
 
-static void format_node_alert(const struct alert *alert, struct alert_message *message)
+// Names the jobs that cannot run until the node returns. They get no alerts of their own.
+static void add_waiting_jobs(struct client *client, struct alert_message *message)
+{
+    CLEANUP(buffer_deinit) struct buffer names = {0};
+    const struct reason offline = reason_make(REASON_NODE_OFFLINE, message->subject),
+                        unseen = reason_make(REASON_NODE_NOT_SEEN, message->subject);
+    struct control_reply reply;
+    size_t count = 0;
+    client_send(client, &(struct control_request){.kind = CONTROL_JOBS, .local = true, .failed = true});
+    while (client_next(client, CONTROL_REPLY_JOB, &reply))
+        if ((strstr(reply.is.job.problem, offline.packed) || strstr(reply.is.job.problem, unseen.packed)) &&
+            count++ < NAMED_JOB_COUNT)
+            buffer_add_format(&names, "%s%s", names.size ? ", " : "", name_short_job(reply.is.job.job));
+    if (count)
+        add_line(message, "%s cannot run: %.*s%s", print_count(count, "job").text, (int)names.size,
+                 (const char *)names.data, count > NAMED_JOB_COUNT ? ", ..." : "");
+}
+
+static void format_node_alert(struct client *client, const struct alert *alert, struct alert_message *message)
 {
     const char *name = message->subject;
     const struct print_text since = time_text(alert->bad_ms),
@@ -301,10 +344,18 @@ static void format_node_alert(const struct alert *alert, struct alert_message *m
     if (alert->kind == ALERT_RECOVERED) {
         set_title(message, "%s is back", name);
         add_line(message, "it had been offline since %s (%s in total)", since.text, span.text);
+        buffer_add_text(&message->text, "\nkatydid status\n");
+        return;
+    }
+    if (alert->kind == ALERT_TRANSIENT) {
+        set_title(message, "%s was offline, and its jobs missed runs", name);
+        add_line(message, "the last missed run was due %s", since.text);
+        buffer_add_text(&message->text, "\nkatydid runs --failed\n");
         return;
     }
     set_title(message, "%s%s is offline", alert->kind == ALERT_REMINDER ? "still: " : "", name);
     add_line(message, "it has not responded since %s (%s ago)", since.text, span.text);
+    add_waiting_jobs(client, message);
     add_line(message, "to remove it permanently: katydid expel %s", name);
     buffer_add_text(&message->text, "\nkatydid status\n");
 }
@@ -316,9 +367,10 @@ static int write_node_alert(struct client *client, const struct alert *alert, st
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
         if (node_id_equal(&reply.is.member.node, &alert->subject))
             snprintf(message->subject, sizeof message->subject, "%s", checked_name(reply.is.member.name));
+    RETURN_IF_ERROR(client_end(client));
     if (message->subject[0])
-        format_node_alert(alert, message);
-    return client_end(client);
+        format_node_alert(client, alert, message);
+    return COMMAND_DONE;
 }
 
 // --- time zones ---
@@ -344,7 +396,7 @@ static int write_zones_alert(struct client *client, const struct alert *alert, s
     return COMMAND_DONE;
 }
 
-int alert_message_write(struct client *client, const struct alert *alert, const char *channel,
+int alert_message_write(struct client *client, const struct alert *alert, const char *channel, bool has_logs,
                         struct alert_message *message)
 {
     static const char *const KINDS[] = {[ALERT_FAILING] = "bad",
@@ -353,7 +405,7 @@ int alert_message_write(struct client *client, const struct alert *alert, const 
                                         [ALERT_TRANSIENT] = "passed"};
     struct control_reply reply;
     char fleet[NAME_SIZE];
-    *message = (struct alert_message){.kind = alert ? KINDS[alert->kind] : "test"};
+    *message = (struct alert_message){.kind = alert ? KINDS[alert->kind] : "test", .has_logs = has_logs};
     int status = COMMAND_DONE;
     RETURN_IF_ERROR(client_query_self(client, &reply));
     snprintf(message->node, sizeof message->node, "%s", reply.is.status.node_name);

@@ -25,11 +25,12 @@ struct alert_message {
     // Kind of alert: "bad", "reminder", "well" (recovered), "passed" (brief failure) or "test"
     const char *kind;
     char node[NAME_SIZE]; // name of the sending node
+    bool has_logs;        // the message may quote the job's output
 };
 
 // Composes the message for an alert with details from the agent, or a test message if `alert` is NULL.
 // Returns a command_status and prints errors. Call alert_message_deinit() even after a failure.
-int alert_message_write(struct client *client, const struct alert *alert, const char *channel,
+int alert_message_write(struct client *client, const struct alert *alert, const char *channel, bool has_logs,
                         struct alert_message *message) WARN_UNUSED;
 void alert_message_deinit(struct alert_message *message);
 

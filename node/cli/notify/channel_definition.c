@@ -80,11 +80,12 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
 
 // Sets the command and standard input of an alert channel's job. For an `exec:` destination, the program's
 // path also appears in the command, so that a node's policy on allowed commands can check it.
-static void set_command(const struct destination *destination, const char *to, struct arena *arena,
-                        struct job_file_node *map)
+static void set_command(const struct destination *destination, const char *to, bool has_logs,
+                        struct arena *arena, struct job_file_node *map)
 {
-    AUTO_FREE char *command =
-        destination->kind == DESTINATION_EXEC ? print_new(COMMAND " '%s'", to) : print_new(COMMAND);
+    const char *option = has_logs ? "" : " --no-logs";
+    AUTO_FREE char *command = destination->kind == DESTINATION_EXEC ? print_new(COMMAND " '%s'%s", to, option)
+                                                                    : print_new(COMMAND "%s", option);
     set_text(arena, map, "shell", command);
     set_text(arena, map, "stdin", to);
     if (destination->kind != DESTINATION_SENDMAIL && destination->kind != DESTINATION_EXEC &&
@@ -112,7 +113,7 @@ static int fill(const struct command_line *line, struct arena *arena, struct job
     const char *node = command_line_find(line, "node");
     if (error)
         return print_usage("`%.60s`: %s", to, error);
-    set_command(&destination, to, arena, map);
+    set_command(&destination, to, !command_line_has(line, "no-logs"), arena, map);
     set_text(arena, map, "user", find_user(line));
     set_text(arena, map, node ? "node" : "retry_on", node ? node : "other");
     RETURN_IF_ERROR(add_options_pairs(line, "where", arena, map));

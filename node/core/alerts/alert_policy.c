@@ -84,6 +84,8 @@ enum reason_code alert_reason(const struct hash *cause)
         return OF_JOBS[alert.kind];
     if (alert_is_of_zones(&alert))
         return alert.kind == ALERT_RECOVERED ? REASON_BY_ALERT_ZONES_AGREE : REASON_BY_ALERT_ZONES_DIFFER;
+    if (alert.kind == ALERT_TRANSIENT)
+        return REASON_BY_ALERT_NODE_WAS_OFFLINE;
     return alert.kind == ALERT_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
 }
 
@@ -113,11 +115,12 @@ static const struct alert *find_open_alert(const struct alert_history *history)
                                                                                          : NULL;
 }
 
-// Returns true if `status` stands for an offline node or a blocked job. These cause an alert only while they
-// last, never afterwards, because the real cause may have been that this node was cut off from the network.
+// Returns true if `status` stands for an offline node, or a blocked or overdue job. These cause an alert only
+// while they last, never afterwards, because the real cause may have been that this node was cut off from the
+// network.
 static bool is_absence(enum ledger_status status)
 {
-    return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
+    return status == LEDGER_OPEN || status == LEDGER_BLOCKED || status == ALERT_OVERDUE;
 }
 
 static bool needs_resend(const struct alert_history *history)
@@ -151,8 +154,12 @@ static bool is_flapping(const struct alert_history *history, const struct alert_
 static enum alert_kind next_when_ok(const struct alert_history *history, const struct alert_state *state,
                                     const struct alert_rules *rules)
 {
+    if (state->missed_ms)
+        return ALERT_TRANSIENT;
     if (state->bad_ms <= history->delivered.bad_ms) // this failure was already reported as resolved
         return 0;
+    if (state->status == ALERT_OVERDUE) // the job has had its own grace
+        return ALERT_FAILING;
     if (is_absence(state->status))
         return state->is_bad && rules->wall_ms - state->bad_ms >= rules->grace_ms ? ALERT_FAILING : 0;
     if (state->is_bad || is_flapping(history, state, UNDAMPED_COUNT, rules->wall_ms))
@@ -170,7 +177,7 @@ static enum alert_kind next_when_failing(const struct alert_history *history, co
         return 0;
     if (!state->is_bad && !is_flapping(history, state, UNDAMPED_COUNT + 1, wall_ms))
         return ALERT_RECOVERED;
-    if (open_alert->status <= LEDGER_MISSED && state->status >= LEDGER_TIMEOUT &&
+    if (open_alert->status <= ALERT_OVERDUE && state->status >= LEDGER_TIMEOUT &&
         state->bad_ms >= open_alert->bad_ms)
         return ALERT_FAILING; // alert again: the job used to miss its starts, and now it starts but fails
     return wall_ms - history->delivered.at_ms >= ALERT_REMINDER_MS ? ALERT_REMINDER : 0;
@@ -190,7 +197,7 @@ bool alert_next(const struct alert_history *history, const struct alert_state *s
                                        ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
                                        : 0,
                           .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
-                          .bad_ms = state->bad_ms};
+                          .bad_ms = state->missed_ms ? state->missed_ms : state->bad_ms};
     // Reuse the status and failure time of the unresolved earlier alert if the subject is a node, or if our
     // information about the job is older than that alert.
     if (open_alert && (!state->status || state->bad_ms < open_alert->bad_ms)) {

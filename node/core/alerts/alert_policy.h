@@ -37,6 +37,9 @@ enum {
     ALERT_STARTS_PER_HOUR = 600,
 };
 
+// The status in an alert about a job that is overdue. A skipped run is never a failure otherwise.
+#define ALERT_OVERDUE LEDGER_SKIPPED
+
 enum alert_kind { ALERT_FAILING = 1, ALERT_REMINDER, ALERT_RECOVERED, ALERT_TRANSIENT };
 
 struct alert {
@@ -79,6 +82,9 @@ struct alert_state { // the current health of a job or node
     enum ledger_status status; // status of the job's failure, or LEDGER_OPEN if this is the state of a node
     int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
     int64_t good_ms;           // failures up to this wall time are resolved
+    // For a node that is online again: due time of the last run that its jobs missed, if no alert covers that
+    // yet
+    int64_t missed_ms;
 };
 
 struct alert_rules {

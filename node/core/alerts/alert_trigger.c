@@ -21,10 +21,21 @@
 
 #include <stdlib.h>
 
+enum {
+    GATHER_MS =
+        10 * 1000, // a run missed in an outage waits this long for the reports on the node's other jobs
+    RETURN_MS = 60 * 1000, // a run that is missed this soon after a node's return still counts for the outage
+};
+
 struct subject {
     struct alert_state state; // must be first: the array is sorted by its subject id
     struct alert_history history;
-    bool has_state; // `state` is valid
+    bool has_state;               // `state` is valid
+    struct health_summary health; // for a job: the merged reports
+    // For a node: the number of jobs that missed runs while it was offline, if no alert covers that yet, and
+    // the latest such due time
+    size_t missed_count;
+    int64_t missed_ms;
 };
 
 struct scan {
@@ -103,34 +114,138 @@ static bool is_wanted(const struct scan *scan, const struct job *job)
     return is_named;
 }
 
-// Updates a job's alert state from one node's health report. A job that runs on every node counts as failing
-// while it fails on any of them, and recovers only when the failing node reports success.
-static void add_report(struct subject *subject, const struct job *job, const struct message_health *report)
+// Returns the job that a report is about, or NULL if the channel does not alert about it.
+static const struct job *job_of(const struct scan *scan, const struct health_report *report)
 {
-    struct alert_state *state = &subject->state;
-    bool is_bad = report->bad_ms > report->good_ms;
-    if (is_bad != state->is_bad ? is_bad : report->bad_ms >= state->bad_ms) {
-        state->is_bad = is_bad;
-        state->status = report->status;
-        state->bad_ms = report->bad_ms;
-        state->good_ms = job->spec.is_per_node ? report->bad_ms : report->good_ms;
+    const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
+    return is_wanted(scan, job) && job->incarnation == report->message.incarnation ? job : NULL;
+}
+
+// Returns true if the report is only about an offline node, and the job has had no alert of its own for that.
+static bool is_of_outage(const struct scan *scan, const struct health_report *report)
+{
+    const struct health_summary *summary = &report->message.summary;
+    if (!summary->is_outage || !(trigger_of(scan)->changes & DEFINITION_OF_MACHINES))
+        return false;
+    const struct subject *subject = find_subject(scan, &report->subject);
+    const int64_t at_ms = health_is_bad(summary->state) ? summary->since_ms : summary->bad_ms;
+    return !subject || (!alert_is_pending(&subject->history) && subject->history.delivered.bad_ms < at_ms);
+}
+
+// Returns true if an alert about the node has reported its outage at `at_ms`, or will.
+static bool node_covers(const struct scan *scan, const struct node_id *id, int64_t at_ms)
+{
+    const struct subject *node = find_subject(scan, id);
+    return node && (node->state.is_bad || node->state.missed_ms || alert_is_pending(&node->history) ||
+                    node->history.delivered.at_ms + RETURN_MS >= at_ms);
+}
+
+// Finds the one node on which the reported runs must take place. Returns false if several nodes can run them.
+static bool find_home(const struct scan *scan, const struct job *job, const struct health_report *report,
+                      struct node_id *ret)
+{
+    const struct jobs *jobs = scan->schedule->jobs;
+    if (job->spec.is_per_node && !job->problem) {
+        *ret = report->from;
+        return true;
     }
-    subject->has_state = true;
+    const struct directory_node *first = jobs_next_node(jobs, job, NULL);
+    if (!first || jobs_next_node(jobs, job, first))
+        return false;
+    *ret = first->id;
+    return true;
+}
+
+// Returns true if an alert about a node stands for the report, so that a node with many jobs causes one
+// alert.
+static bool is_covered(const struct scan *scan, const struct job *job, const struct health_report *report)
+{
+    const struct health_summary *summary = &report->message.summary;
+    const bool is_lasting = summary->state == HEALTH_PROBLEM && summary->since_ms;
+    const int64_t at_ms = is_lasting ? scan->schedule->self->wall_ms : summary->bad_ms;
+    struct node_id home;
+    if (!fleet_is_settled(scan->schedule->fleet)) // it is not known yet which nodes are offline
+        return true;
+    if (find_home(scan, job, report, &home))
+        return node_covers(scan, &home, at_ms);
+    for (const struct directory_node *node = NULL; (is_lasting || !job->spec.runs_anywhere) &&
+                                                   (node = jobs_next_node(scan->schedule->jobs, job, node));)
+        if (node_covers(scan, &node->id, at_ms))
+            return true;
+    return false;
+}
+
+// Counts the jobs that missed runs during an outage that was too short for an alert about the node, or during
+// which no node could send one. If there are many, the node gets one alert in their place.
+static void count_missed(struct scan *scan)
+{
+    const struct health *health = &scan->schedule->sources->health;
+    const int64_t fresh_ms =
+        MAX_OF(stamp_wall_ms(scan->job->spec.since), scan->schedule->self->wall_ms - ALERT_FRESH_MS);
+    const struct job *counted = NULL;
+    for (size_t i = 0; i < health->report_count; i++) {
+        const struct health_report *report = &health->reports[i];
+        const struct health_summary *summary = &report->message.summary;
+        const struct job *job =
+            summary->is_outage && summary->status == LEDGER_MISSED ? job_of(scan, report) : NULL;
+        struct node_id home;
+        if (!job || (job == counted && !job->spec.is_per_node) ||
+            (summary->state != HEALTH_FAILED &&
+             (summary->state != HEALTH_OK || summary->bad_ms <= fresh_ms)) ||
+            !is_of_outage(scan, report) || is_covered(scan, job, report) ||
+            !find_home(scan, job, report, &home))
+            continue;
+        struct subject *node = get_subject(scan, &home);
+        node->missed_count++;
+        node->missed_ms = MAX_OF(node->missed_ms, summary->bad_ms);
+        counted = job;
+    }
+    for (struct subject *node = scan->subjects; node && node < scan->subjects + scan->count; node++)
+        if (node->missed_count >= ALERT_TRIGGER_GROUP_MIN) {
+            node->state.missed_ms = node->missed_ms;
+            node->has_state = true;
+        }
+}
+
+// Derives a job's alert state from its merged reports. A job that runs on every node recovers from a failure
+// only when the failing node reports success.
+static void set_job_state(struct subject *subject, const struct job *job)
+{
+    const struct health_summary *health = &subject->health;
+    const bool has_failed = health->bad_ms > health->good_ms;
+    const enum ledger_status reported = subject->history.last.status;
+    struct alert_state *state = &subject->state;
+    subject->has_state = health->state != HEALTH_ASLEEP && health->state != HEALTH_UNKNOWN;
+    state->is_bad = health_is_bad(health->state) && health->since_ms;
+    state->bad_ms = state->is_bad ? health->since_ms : health->bad_ms;
+    state->status = health->state == HEALTH_OVERDUE ? ALERT_OVERDUE
+                    : state->is_bad && !has_failed  ? LEDGER_BLOCKED
+                                                    : health->status;
+    state->good_ms = job->spec.is_per_node ? health->bad_ms : health->good_ms;
+    if (!state->is_bad && (reported == ALERT_OVERDUE || reported == LEDGER_BLOCKED))
+        state->good_ms = MAX_OF(health->good_ms, health->since_ms);
 }
 
 static void add_jobs(struct scan *scan)
 {
     const struct health *health = &scan->schedule->sources->health;
+    count_missed(scan);
     for (size_t i = 0; i < health->report_count; i++) {
         const struct health_report *report = &health->reports[i];
-        const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
-        if (is_wanted(scan, job) && job->incarnation == report->message.incarnation)
-            add_report(get_subject(scan, &report->subject), job, &report->message);
+        const struct job *job = job_of(scan, report);
+        const bool is_new = report->message.summary.status == LEDGER_MISSED &&
+                            scan->schedule->self->now_ms - report->first_ms < GATHER_MS;
+        if (!job || (is_of_outage(scan, report) && (is_new || is_covered(scan, job, report))))
+            continue;
+        struct subject *subject = get_subject(scan, &report->subject);
+        (void)health_merge(&subject->health, &report->message.summary, job->spec.is_per_node);
+        set_job_state(subject, job);
     }
 }
 
-// Records whether a node is offline, for use in alerts. Nodes that left the fleet, were expelled or were
-// replaced raise no alert. Time during which our own node was suspended does not count as time offline.
+// Records whether a node is offline, for use in alerts. Nodes that left the fleet, were expelled, were
+// replaced or may sleep raise no alert. Time during which our own node was suspended does not count as time
+// offline.
 static void add_node(struct scan *scan, const struct members_node *member)
 {
     const struct fleet *fleet = scan->schedule->fleet;
@@ -139,7 +254,7 @@ static void add_node(struct scan *scan, const struct members_node *member)
     enum fleet_state state = fleet_state_of(fleet, &member->id);
     bool is_online = state == FLEET_ALIVE || node_id_equal(&member->id, &self->id);
     bool is_offline = !is_online && state != FLEET_LEFT && node && fleet_is_offline(fleet, &member->id) &&
-                      !fleet_is_obsolete(fleet, node);
+                      !fleet_is_obsolete(fleet, node) && !fleet_may_sleep(fleet, &member->id);
     struct subject *subject = is_offline  ? get_subject(scan, &member->id)
                               : is_online ? find_subject(scan, &member->id)
                                           : NULL;
@@ -243,8 +358,8 @@ void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
         blackout_reason(job, trigger, schedule->self->wall_ms))
         return;
     add_sent_alerts(&scan);
-    add_jobs(&scan);
     add_nodes(&scan);
+    add_jobs(&scan);
     request_reports(&scan);
     send_alerts(&scan, true);
     send_alerts(&scan, false);

@@ -1,22 +1,23 @@
 #include "node/core/alerts/health_report.h"
 
 #include "gossip/gossip.h"
-#include "node/calendar/due_times.h"
 #include "node/core/alerts/alert_policy.h"
+#include "node/core/alerts/health_check.h"
 #include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
@@ -28,6 +29,11 @@ enum {
     RECALL_COUNT = 4,
     READ_CHANNEL_COUNT = 2048, // number of past alerts read from disk per alert channel
     DATAGRAM_COUNT_MAX = 32,   // reports per batch that are also sent by datagram
+    CHECK_INTERVAL_S = 4,      // how often a job is checked while no new failure has arrived
+    MISSED_WAIT_S = 10, // delay before reporting a missed run, so that a catch-up run can clear it first
+    // Delay before reporting a failure that arrived as part of older history, because a later success may
+    // follow
+    OLD_WAIT_MS = 30 * 1000,
     READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
 
@@ -38,13 +44,7 @@ static bool is_self(const struct schedule *schedule, const struct node_id *id)
 
 static bool is_responsible(const struct job *job)
 {
-    return job->row && !job->spec.is_paused &&
-           (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
-}
-
-static bool can_report(const struct job *job)
-{
-    return is_responsible(job) && job->health.is_read && !job->health.wait_s;
+    return job->row && !job->spec.is_paused && health_is_responsible(job);
 }
 
 // --- reading history ---
@@ -87,12 +87,17 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
     if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
         fleet_is_expelled(schedule->fleet, &row->signer))
         return;
-    health_apply(schedule->sources, row);
     const struct ledger_result *result = &row->is.result;
+    if (row_occurrence(row)->incarnation != job->incarnation ||
+        row_last_due_ms(row) > schedule->self->wall_ms)
+        return;
+    if (row->kind == EVENT_ROW_RESULT)
+        outcomes_add_result(schedule->jobs, job, result);
+    else
+        outcomes_add_skip(schedule->jobs, job, &row->is.skip);
     struct alert alert;
     if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
-        result->status == LEDGER_OK && result->count == 1 &&
-        result->occurrence.incarnation == job->incarnation && alert_decode(&result->occurrence.cause, &alert))
+        result->status == LEDGER_OK && result->count == 1 && alert_decode(&result->occurrence.cause, &alert))
         attempts_result(&job->attempts, result, &row->signer);
 }
 
@@ -164,6 +169,11 @@ void health_report_tick(struct schedule *schedule)
     struct health *health = &schedule->sources->health;
     health_expire(schedule->sources);
     health->recipient_count = 0;
+    if (!hash_equal(&health->view, &schedule->jobs->owners.fingerprint) ||
+        !fleet_is_settled(schedule->fleet)) {
+        health->view = schedule->jobs->owners.fingerprint;
+        health->view_ms = schedule->self->now_ms;
+    }
     if (!health->channel_count)
         return;
     const struct hash digest = find_recipients(schedule);
@@ -174,27 +184,9 @@ void health_report_tick(struct schedule *schedule)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
 }
 
-// Marks a job as failing as soon as it is blocked from running. Waiting for the history to record the skipped
-// run would delay the alert until the catch-up window ends, up to a day later.
-static void mark_if_blocked(const struct schedule *schedule, struct job *job)
-{
-    int64_t due_ms;
-    for (size_t i = 0; suspension_may_settle(schedule, job) && job->suspension->status == LEDGER_BLOCKED &&
-                       i < job->trigger_count;
-         i++) {
-        const struct trigger_state *state = &job->triggers[i];
-        if (state->compiled &&
-            due_next(state->compiled, MAX_OF(state->cursor.decided_ms, job->health.good_ms), &due_ms) &&
-            due_ms <= schedule->self->wall_ms)
-            health_set_failed(job, LEDGER_BLOCKED, due_ms);
-    }
-}
-
 bool health_report_load(struct schedule *schedule, struct job *job)
 {
     struct job_health *own = &job->health;
-    if (own->metrics_read && is_responsible(job))
-        mark_if_blocked(schedule, job);
     if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->metrics_read;
     own->metrics_queried = true;
@@ -207,27 +199,85 @@ bool health_report_load(struct schedule *schedule, struct job *job)
     return false;
 }
 
+// Returns true if the job is due for a check in this tick. A check may decode the definition or rank the
+// nodes, which is too slow to do for every job in every second.
+static bool needs_check(const struct schedule *schedule, const struct job *job)
+{
+    const struct job_health *own = &job->health;
+    const struct job_outcomes *outcomes = &job->outcomes;
+    const bool has_turn = (job->index + schedule->self->now_ms / 1000) % CHECK_INTERVAL_S == 0;
+    if (schedule->sources->health.is_repeating || own->is_unreported ||
+        (own->open_ms && MAX_OF(outcomes->good_ms, outcomes->served_ms) >= own->open_ms &&
+         own->state != HEALTH_PROBLEM))
+        return true;
+    if (!health_is_responsible(job))
+        return has_turn && (own->state != HEALTH_UNKNOWN || job->pending.count || job->run_count);
+    return has_turn || own->bad_ms != MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms);
+}
+
+// Compares the job's health with the last report, and sets `is_unreported` if the channels need to know.
+static void note_changes(const struct schedule *schedule, struct job *job,
+                         const struct health_summary *summary)
+{
+    struct job_health *own = &job->health;
+    const int64_t bad_ms = MAX_OF(job->outcomes.failure.due_ms, job->outcomes.outage.due_ms);
+    const bool is_bad = health_is_bad(summary->state) && summary->since_ms,
+               was_bad = health_is_bad(own->state);
+    const bool is_resolved =
+        own->open_ms && !is_bad &&
+        (summary->state == HEALTH_UNKNOWN || MAX_OF(summary->good_ms, summary->since_ms) >= own->open_ms);
+    if (is_bad && !was_bad && !own->is_unreported && summary->state == HEALTH_FAILED &&
+        summary->status == LEDGER_MISSED)
+        own->wait_s = MISSED_WAIT_S;
+    if (summary->state == HEALTH_UNKNOWN)
+        own->is_unreported |= own->state != HEALTH_UNKNOWN; // withdraw the last report
+    else if (is_bad)
+        own->is_unreported |= summary->state != own->state || summary->status != own->status || !own->open_ms;
+    else // a new owner also reports an earlier failure, in case its predecessor did not report the recovery
+        own->is_unreported |= was_bad || is_resolved ||
+                              (summary->bad_ms && (bad_ms != own->bad_ms || own->state == HEALTH_UNKNOWN));
+    own->bad_ms = bad_ms;
+    own->open_ms = is_bad ? summary->since_ms : is_resolved ? 0 : own->open_ms;
+    own->problem_ms = summary->state != HEALTH_PROBLEM ? 0
+                      : own->problem_ms                ? own->problem_ms
+                                                       : schedule->self->wall_ms;
+}
+
+static bool can_report(const struct schedule *schedule, const struct job *job)
+{
+    const uint64_t old_ms = job->outcomes.old_failure_ms;
+    return job->row && !job->spec.is_paused && (job->health.is_read || !health_is_responsible(job)) &&
+           !job->health.wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS);
+}
+
 void health_report_tick_job(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->sources->health;
     struct job_health *own = &job->health;
+    struct health_check check;
     if (own->wait_s)
         own->wait_s--;
-    if (!is_responsible(job))
-        // Another node reports on this job now. Remember any failure, so that we report it if we take the job
-        // over.
-        own->is_unreported = own->bad_ms != 0;
-    if (!health->channel_count || !is_responsible(job))
+    // Skip records may have pushed a failure out of the history that was loaded at the start.
+    if (job->outcomes.last.status == LEDGER_SKIPPED && !job->outcomes.good_ms && is_responsible(job))
+        (void)health_report_load(schedule, job);
+    if (!health->channel_count || !job->row || job->spec.is_paused)
         return;
-    read_disk(schedule, job);
-    mark_if_blocked(schedule, job);
-    bool is_recent_failure =
-        own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS;
-    if (!own->bad_ms || !can_report(job) ||
-        !(own->is_unreported || (health->is_repeating && is_recent_failure)))
+    if (health_is_responsible(job))
+        read_disk(schedule, job);
+    if (!needs_check(schedule, job))
+        return;
+    health_check_job(schedule, job, HEALTH_FOR_PEER, &check);
+    note_changes(schedule, job, &check.summary);
+    const bool is_recent = check.summary.state != HEALTH_UNKNOWN &&
+                           (own->open_ms || check.summary.bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS);
+    if (!can_report(schedule, job) || !(own->is_unreported || (health->is_repeating && is_recent)))
         return;
     own->is_unreported = false;
-    *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) = health_of(job);
+    own->state =
+        check.summary.since_ms || !health_is_bad(check.summary.state) ? check.summary.state : HEALTH_OK;
+    own->status = check.summary.status;
+    *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) =
+        health_check_message(job, &check.summary);
 }
 
 // Sends the first queued reports in datagrams as well, one each, since no link may ever open.
@@ -258,7 +308,7 @@ void health_report_send(struct schedule *schedule)
 
 void health_report_request(struct schedule *schedule, const struct job *job)
 {
-    struct message_health wanted = health_of(job);
+    struct message_health wanted = health_check_message(job, &(struct health_summary){0});
     struct owner_rank rank;
     owner_rank(schedule->jobs, job, NULL, 0, &rank);
     if (rank.count)
@@ -273,8 +323,11 @@ static void reply_reports(struct schedule *schedule, const struct node_id *to,
     size_t count = 0;
     for (size_t i = 0; i < list->count; i++) {
         const struct job *job = jobs_find(schedule->jobs, list->items[i].job);
-        if (job && can_report(job))
-            list->items[count++] = health_of(job);
+        struct health_check check;
+        if (!job || !is_responsible(job) || !can_report(schedule, job))
+            continue;
+        health_check_job(schedule, job, HEALTH_FOR_PEER, &check);
+        list->items[count++] = health_check_message(job, &check.summary);
     }
     list->count = count;
     send_to(schedule, to, MESSAGE_HEALTH, list);

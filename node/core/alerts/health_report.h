@@ -1,10 +1,11 @@
-// health_report.h - health reports: the node responsible for a job reports its state to the owners of alert
-// channels (alerts/job_health.h).
+// health_report.h - health reports: nodes send the result of alerts/health_check.h to the owners of alert
+// channels.
 //
-// A change is sent within a second. A job that is failing, or failed within ALERT_FRESH_MS, is reported again
-// every minute and whenever a channel changes owner, so reports need no acknowledgement. Healthy jobs are
-// reported only on request, and nothing is sent in a fleet without channels. While there is no link to a
-// channel's owner, reports also go by datagram, so that a node without TCP cannot fail unnoticed.
+// A job's owner sends a failure within a second, and other changes within a few seconds. A replica checks
+// once a minute. A job that is unhealthy, or failed within ALERT_FRESH_MS, is reported again every minute and
+// whenever a channel changes owner, so reports need no acknowledgement. Healthy jobs are reported only on
+// request, and nothing is sent in a fleet without channels. While there is no link to a channel's owner,
+// reports also go by datagram, so that a node without TCP cannot fail unnoticed.
 //
 // Memory holds little history from before this process started. A job's newest due times are therefore read
 // from disk before its first report, as are a channel's deliveries of the last day.
@@ -25,7 +26,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job);
 void health_report_send(struct schedule *schedule);
 
 // Returns true if the job's last success and last failure, however old, have been loaded from disk into
-// job->health. Otherwise starts loading them and returns false.
+// job->outcomes. Otherwise starts loading them and returns false.
 bool health_report_load(struct schedule *schedule, struct job *job);
 
 void health_report_request(struct schedule *schedule,

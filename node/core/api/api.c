@@ -110,42 +110,38 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         history_row(&answer->history, row, source);
 }
 
-// Caches a peer's report of a job's latest result. For a job that runs on every node, a failure on any node
-// takes precedence over successes.
-void api_latest(struct api *api, uint64_t query, const struct message_latest *latest)
+// Returns true if a request that is still open may use the replies to the status query `query`.
+static bool is_in_use(const struct api *api, uint64_t query)
+{
+    for (size_t i = 0; i < api->answers->count; i++)
+        if (api->answers->items[i]->health_query && api->answers->items[i]->health_query <= query)
+            return true;
+    return false;
+}
+
+// Merges a peer's report on a job with the other replies to the queries in progress.
+void api_latest(struct api *api, uint64_t query, const struct message_health *latest)
 {
     const struct answer *answer = answer_find(api->answers, query);
     struct job *job = answer ? jobs_find(api->jobs, latest->job) : NULL;
-    if (!job)
+    if (!job || job->incarnation != latest->incarnation)
         return;
-    const struct job_last reported = {latest->due_ms, latest->status};
-    bool is_first = job->reported.received_ms + QUERY_TIMEOUT_MS < answer->deadline_ms;
-    if (is_first ||
-        (job->spec.is_per_node ? jobs_is_failure(&reported) : reported.due_ms >= job->reported.last.due_ms))
-        job->reported.last = reported;
-    if (is_first || !job->spec.is_per_node || latest->problem[0]) {
-        free(job->reported.warning);
-        job->reported.warning = latest->problem[0] ? base_copy_text(latest->problem) : NULL;
+    struct job_reported *reported = &job->reported;
+    const uint8_t before = reported->summary.state;
+    if (!is_in_use(api, reported->query))
+        reported->summary = (struct health_summary){0};
+    const bool wins = health_merge(&reported->summary, &latest->summary, job->spec.is_per_node);
+    if (wins) {
+        free(reported->problem);
+        reported->problem = latest->problem[0] ? base_copy_text(latest->problem) : NULL;
     }
-    job->reported.received_ms = api->self->now_ms;
-}
-
-// Keeps the reports of a query fresh, which would otherwise have aged while it waited for a slow node.
-static void refresh_reports(struct api *api, const struct answer *answer)
-{
-    for (size_t i = 0; i < api->jobs->count; i++) {
-        struct job *job = api->jobs->items[i];
-        if (job->reported.received_ms + QUERY_TIMEOUT_MS >= answer->deadline_ms)
-            job->reported.received_ms = api->self->now_ms;
-    }
+    if (wins || latest->summary.state == before)
+        reported->query = MAX_OF(reported->query, query);
 }
 
 static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
-    if (api->self->now_ms >= answer->deadline_ms &&
-        (answer->kind == CONTROL_JOBS || answer->kind == CONTROL_JOB))
-        refresh_reports(api, answer);
     if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer) ||
         api_summaries_done(api, answer))
         return;
@@ -159,7 +155,7 @@ static void finish_query(struct api *api, struct answer *answer)
 
 void api_query_latest(struct api *api, struct answer *answer)
 {
-    answer->query = query_id_new(api->self, QUERY_API);
+    answer->query = answer->health_query = query_id_new(api->self, QUERY_API);
     answer_start_timer(api->answers, answer);
     answer->waiting = peer_query_latest(api->ingest, answer);
     if (!answer->waiting)

@@ -7,6 +7,7 @@
 #define NODE_CORE_API_API_H
 
 #include "node/calendar/text/trigger_text.h"
+#include "node/core/alerts/health_check.h"
 #include "node/core/job/jobs.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/local/control_protocol.h"
@@ -19,7 +20,7 @@ struct history;
 struct history_item;
 struct history_run;
 struct job;
-struct message_latest;
+struct message_health;
 struct message_list;
 struct message_metrics;
 struct owner_rank;
@@ -54,7 +55,7 @@ void api_disk_failed(struct api *api); // called when the disk has failed perman
 // These two functions each handle one result of `query`, from the local disk or from a peer. Results are
 // ignored if the query is no longer pending. `source` is the node that stored the row.
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source);
-void api_latest(struct api *api, uint64_t query, const struct message_latest *latest);
+void api_latest(struct api *api, uint64_t query, const struct message_health *latest);
 void api_rows_done(struct api *api, uint64_t query, bool failed); // the local disk has returned all rows
 // Handles the end of one node's reply to `query`. `silent_node` is the node's name if it failed to reply,
 // otherwise NULL.
@@ -84,12 +85,13 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row);
 
 // api_job_state.c
-struct api_job_state {   // a job's state, from local data and the owner's latest reply
-    const char *problem; // packed error or warning about the job (proto/reason/reason.h), or NULL
-    struct job_last last;
-    bool is_paused, needs_attention;
+struct api_job_state { // a job's health, from local data and the replies to a status query
+    struct health_check health;
+    bool is_reported; // the state and the problem come from another node
+    bool is_paused;   // by an operator or by the job's circuit breaker
 };
-struct api_job_state api_job_state(const struct api *api, const struct job *job);
+// Replies count only if they answer `query` or a later one.
+struct api_job_state api_job_state(const struct api *api, const struct job *job, uint64_t query);
 // Returns true if the job's owner is online but did not answer the request's query. A job that runs on every
 // node has an owner on each.
 bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job);

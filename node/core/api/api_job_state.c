@@ -1,6 +1,7 @@
-// api_job_state.c - a job's state for listings and metrics, from local data and the owner's latest reply.
+// api_job_state.c - a job's health for clients, from local data and the other nodes' replies.
 #include "node/core/api/api.h"
 
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
@@ -8,40 +9,32 @@
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
-// Returns the job's latest result, from local state if this node is the owner and otherwise from the owner's
-// reply.
-static struct job_last latest_result(const struct job *job)
+struct api_job_state api_job_state(const struct api *api, const struct job *job, uint64_t query)
 {
-    bool is_reported = job->reported.last.due_ms && job->ownership.role != OWNER_STATE_OWNER;
-    bool is_worse = job->spec.is_per_node && jobs_is_failure(&job->reported.last) &&
-                    !jobs_is_failure(&job->outcomes.last);
-    return is_reported || is_worse ? job->reported.last : job->outcomes.last;
-}
-
-// Returns the current error or warning about the job, or NULL if there is none. A recent report from the
-// job's owner takes precedence over what this node knows.
-static const char *owner_problem(const struct api *api, const struct job *job)
-{
-    bool is_fresh = job->reported.received_ms + QUERY_TIMEOUT_MS >= api->self->now_ms &&
-                    job->ownership.role != OWNER_STATE_OWNER;
-    return is_fresh ? job->reported.warning : jobs_warning(job);
-}
-
-struct api_job_state api_job_state(const struct api *api, const struct job *job)
-{
-    // Use the report from the job's owner, because only that node knows whether the job was paused
-    // automatically after repeated failures, or whether its katydid version is too old for the job.
-    const char *reported = owner_problem(api, job),
-               *pause = reason_code(reported) == REASON_SELF_PAUSED ? reported : NULL;
-    const char *problem = pause ? pause : jobs_diagnostic(api->jobs, job);
-    const struct job_last last = latest_result(job);
-    if (!problem && reason_code(reported) == REASON_JOB_DENIED)
-        problem = reported;
-    return (struct api_job_state){.problem = problem,
-                                  .last = last,
-                                  .is_paused = job->spec.is_paused || pause,
-                                  .needs_attention =
-                                      problem || (jobs_is_failure(&last) && !job->spec.is_paused)};
+    struct api_job_state state = {0};
+    struct health_summary *summary = &state.health.summary;
+    struct health_summary reported = job->reported.summary;
+    health_check_job(api->ingest->schedule, job, HEALTH_FOR_CLIENT, &state.health);
+    if (job->reported.query < query) // an earlier outcome is still better than none
+        reported = (struct health_summary){.last_ms = reported.last_ms, .last_status = reported.last_status};
+    // A problem that this node sees for itself is not replaced, except by a circuit breaker's pause, of which
+    // only the owner knows. A pause that the sender had not seen yet excuses any run.
+    const bool keeps_own =
+        job->spec.is_paused || summary->state == HEALTH_ASLEEP ||
+        (summary->state == HEALTH_PROBLEM && reason_code(job->reported.problem) != REASON_SELF_PAUSED);
+    if (keeps_own)
+        reported.state = HEALTH_UNKNOWN;
+    else if (reported.state == HEALTH_PAUSED || reported.state == HEALTH_ASLEEP)
+        reported.state = HEALTH_OK;
+    state.is_reported = health_merge(summary, &reported, job->spec.is_per_node) && reported.state;
+    if (state.is_reported || !health_is_bad(summary->state))
+        state.health.problem.packed[0] = '\0';
+    if (state.is_reported && health_is_bad(summary->state) && job->reported.problem)
+        reason_append(&state.health.problem, job->reported.problem);
+    if (summary->state == HEALTH_UNKNOWN) // no node has anything bad to say
+        summary->state = HEALTH_OK;
+    state.is_paused = job->spec.is_paused || reason_code(state.health.problem.packed) == REASON_SELF_PAUSED;
+    return state;
 }
 
 bool api_job_is_unknown(const struct api *api, const struct answer *answer, const struct job *job)

@@ -132,7 +132,7 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
 static void reply_job(struct api *api, const struct answer *answer, const struct job *job,
                       struct control_reply reply)
 {
-    const struct api_job_state state = api_job_state(api, job);
+    const struct api_job_state state = api_job_state(api, job, answer->health_query);
     const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_job *out = &reply.is.job;
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
@@ -150,10 +150,11 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     if (out->next_ms && !clock_is_trusted(api->self) && !api->self->clock.follows_peers &&
         !job->spec.needs_clock)
         out->next_ms -= api->self->clock.correction_ms;
-    out->last_due_ms = state.last.due_ms;
-    out->last_status = state.last.status;
-    out->problem = state.problem ? state.problem : blackout.packed;
-    out->needs_attention = state.needs_attention;
+    out->last_due_ms = state.health.summary.last_ms;
+    out->last_status = state.health.summary.last_status;
+    out->problem = state.health.problem.packed[0] ? state.health.problem.packed : blackout.packed;
+    out->health = state.health.summary.state;
+    out->retry_ms = state.health.summary.retry_ms;
     out->is_unknown = api_job_is_unknown(api, answer, job);
     out->when = truncated_text(&when);
     out->where = truncated_text(&where);

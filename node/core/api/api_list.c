@@ -41,8 +41,8 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
                              .paused = request->paused,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
-    // Ask peers for the results of all jobs, even if the client wants only failed ones. Otherwise peers would
-    // omit a job that has recovered, and our cached result would still show it as failed.
+    // Ask peers about all jobs, even if the client wants only failed ones, to keep the latest outcomes
+    // current.
     answer->failed = false;
     snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
     for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)
@@ -104,9 +104,14 @@ static void send_job(struct step *step, const struct job *job)
     api_job_reply(step->api, step->answer, job);
 }
 
+static struct api_job_state state_of(const struct step *step, const struct job *job)
+{
+    return api_job_state(step->api, job, step->answer->health_query);
+}
+
 static void filter_by_due(struct step *step, const struct job *job)
 {
-    int64_t next_ms = api_job_state(step->api, job).is_paused ? 0 : api_job_next_ms(step->api, job);
+    int64_t next_ms = state_of(step, job).is_paused ? 0 : api_job_next_ms(step->api, job);
     step->api->self->effort.scores += LIST_NEXT_SCORES;
     if (!next_ms || next_ms > step->answer->at_ms)
         return;
@@ -119,8 +124,8 @@ static void filter_job(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
     if (!matches_search(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
-        (list->failed && !api_job_state(step->api, job).needs_attention) ||
-        (list->paused && !api_job_state(step->api, job).is_paused) || !matches_owner(step, job))
+        (list->failed && !health_is_bad(state_of(step, job).health.summary.state)) ||
+        (list->paused && !state_of(step, job).is_paused) || !matches_owner(step, job))
         return;
     if (step->answer->at_ms) {
         filter_by_due(step, job);

@@ -97,7 +97,8 @@ static struct answer_job_status *find_status(struct api *api, struct answer_metr
 static void merge_report(struct api *api, struct answer_metrics *metrics, const struct message_health *report)
 {
     const struct job *job = jobs_find(api->jobs, report->job);
-    bool is_plausible = MAX_OF(report->good_ms, report->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
+    const struct health_summary *summary = &report->summary;
+    bool is_plausible = MAX_OF(summary->good_ms, summary->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
                         !clock_is_sure(api->self);
     struct answer_job_status *entry =
         job && job->row && job->incarnation == report->incarnation && is_plausible
@@ -105,19 +106,16 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
             : NULL;
     if (!entry)
         return;
-    if (report->bad_ms > entry->bad_ms) {
-        entry->bad_ms = report->bad_ms;
-        entry->status = (uint8_t)report->status;
-    }
+    (void)health_merge(&entry->summary, summary, job->spec.is_per_node);
     if (!job->spec.is_per_node) {
-        entry->good_ms = MAX_OF(entry->good_ms, report->good_ms);
-        entry->failing_count = entry->bad_ms > entry->good_ms;
+        entry->good_ms = entry->summary.good_ms;
+        entry->failing_count = health_is_bad(entry->summary.state);
         return;
     }
-    if (report->bad_ms > report->good_ms && entry->failing_count < metrics->source_count)
+    if (health_is_bad(summary->state) && entry->failing_count < metrics->source_count)
         entry->failing_count++;
-    if (report->good_ms && (!entry->good_ms || report->good_ms < entry->good_ms))
-        entry->good_ms = report->good_ms;
+    if (summary->good_ms && (!entry->good_ms || summary->good_ms < entry->good_ms))
+        entry->good_ms = summary->good_ms;
 }
 
 // Sends a node's metrics to the client. Its name, state and version come from local membership data, not from
@@ -239,8 +237,8 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
     if (out->is_reported) {
         out->failing = report->failing_count;
         out->last_success_ms = report->good_ms;
-        out->last_failure_ms = report->bad_ms;
-        out->last_failure = (enum ledger_status)report->status;
+        out->last_failure_ms = report->summary.bad_ms;
+        out->last_failure = (enum ledger_status)report->summary.status;
     }
     // The other replicas may not have the owner's latest failure, so they cannot say that the job is healthy.
     if (out->is_reported && !out->failing && api_job_is_unknown(api, answer, job))

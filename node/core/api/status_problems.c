@@ -217,13 +217,13 @@ static bool find_excluded(const struct api *api, struct found *found)
     return fleet_is_out(api->fleet);
 }
 
-// Reports dead nodes. Nodes that left deliberately are not a problem.
+// Reports dead nodes. Nodes that left deliberately or may sleep are not a problem.
 static void find_dead(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
-        if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD)
+        if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD || fleet_may_sleep(api->fleet, &node->id))
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
         const uint64_t silent_ms = fleet_silent_ms(api->fleet, &node->id);
@@ -315,34 +315,12 @@ static void find_unanswered(const struct api *api, uint64_t since_ms, struct fou
     for (size_t i = 0; i < api->net->peers.count; i++) {
         const struct peer_state *peer = api->net->peers.items[i];
         const struct node_id *id = &peer->datagram.id;
-        if (!peer->silent_ms || peer->silent_ms < since_ms)
+        if (!peer->silent_ms || peer->silent_ms < since_ms || fleet_may_sleep(api->fleet, id))
             continue;
         add_problem(found, about_node(api, id),
                     found->problems->count < PROBLEMS_COUNT_MAX - 1
                         ? describe_unanswered(api, id)
                         : reason_make(REASON_FINDING_NO_ANSWER, fleet_node_name(api->fleet, id)));
-    }
-}
-
-// Reports jobs whose latest run failed, according to their owners.
-static void find_failures(const struct api *api, uint64_t since_ms, struct found *found)
-{
-    for (size_t i = 0; i < api->jobs->count; i++) {
-        const struct job *job = api->jobs->items[i];
-        bool is_reported = job->reported.received_ms >= since_ms && jobs_is_failure(&job->reported.last);
-        bool is_own = job->ownership.role == OWNER_STATE_OWNER && jobs_is_failure(&job->outcomes.last);
-        if (!job->row || job->spec.is_paused || !(is_reported || is_own))
-            continue;
-        const char *problem = jobs_diagnostic(api->jobs, job);
-        if (problem && problem != job->path_warning) // a missing path need not be why the run failed
-            continue;
-        const char *outcome =
-            ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
-        const char *channel = definition_channel_name(job->name);
-        if (channel)
-            add_problem(found, about_job(job), reason_make(REASON_FINDING_CHANNEL_FAILED, channel, outcome));
-        else
-            add_problem(found, about_job(job), reason_make(REASON_FINDING_JOB_FAILED, job->name, outcome));
     }
 }
 
@@ -362,28 +340,58 @@ static bool has_next_step(const char *problem)
     return false;
 }
 
-// Reports jobs that cannot run. If the information comes from another node, the message says so, because this
-// node cannot verify it.
-static void find_job_problems(const struct api *api, uint64_t since_ms, struct found *found)
+static void add_failure(const struct job *job, const struct health_summary *summary, struct found *found)
 {
+    const char *outcome = ledger_status_text(summary->status), *channel = definition_channel_name(job->name);
+    add_problem(found, about_job(job),
+                channel ? reason_make(REASON_FINDING_CHANNEL_FAILED, channel, outcome)
+                        : reason_make(REASON_FINDING_JOB_FAILED, job->name, outcome));
+}
+
+// Reports why a job cannot run or is overdue. If a problem comes from another node, the message says so,
+// because this node cannot verify it.
+static void add_job_problem(const struct api *api, const struct job *job, const struct api_job_state *state,
+                            struct found *found)
+{
+    const char *problem = state->health.problem.packed, *zone_problem = jobs_zone_problem(api->jobs, job);
+    if (reason_code(problem) == REASON_OVERDUE || state->health.summary.state == HEALTH_OVERDUE) {
+        add_problem(found, about_job(job), reason_make(REASON_FINDING_JOB_OVERDUE, job->name, problem));
+        return;
+    }
+    if (zone_problem && strcmp(problem, zone_problem) == 0) {
+        add_problem(found, about_node(api, &api->self->id),
+                    reason_make(REASON_FINDING_ZONE_UNKNOWN, problem));
+        return;
+    }
+    struct reason finding =
+        reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
+                    state->is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
+    if (!has_next_step(problem))
+        reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
+    add_problem(found, about_job(job), finding);
+}
+
+// Reports unhealthy jobs (alerts/health_check.h). Those that failed come first.
+static void find_unhealthy(const struct api *api, uint64_t query, struct found *found)
+{
+    const struct job **others = NULL;
+    size_t count = 0, capacity = 0;
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        const char *problem = jobs_diagnostic(api->jobs, job);
-        const bool is_reported = !problem && job->row && job->reported.received_ms >= since_ms;
-        problem = is_reported ? job->reported.warning : problem;
-        if (!problem)
+        if (!job->row)
             continue;
-        struct reason finding =
-            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
-                        is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
-        if (!has_next_step(problem))
-            reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
-        if (problem == jobs_zone_problem(api->jobs, job))
-            add_problem(found, about_node(api, &api->self->id),
-                        reason_make(REASON_FINDING_ZONE_UNKNOWN, problem));
-        else
-            add_problem(found, about_job(job), finding);
+        const struct api_job_state state = api_job_state(api, job, query);
+        const enum health_state health = state.health.summary.state;
+        if (health == HEALTH_FAILED)
+            add_failure(job, &state.health.summary, found);
+        if (health == HEALTH_FAILED ? state.health.problem.packed[0] != 0 : health_is_bad(health))
+            *APPEND(others, count, capacity) = job;
     }
+    for (size_t i = 0; i < count; i++) {
+        const struct api_job_state state = api_job_state(api, others[i], query);
+        add_job_problem(api, others[i], &state, found);
+    }
+    free(others);
 }
 
 // Reports the nodes that a job for all nodes leaves out because they lack a feature. Other jobs simply run
@@ -438,16 +446,7 @@ static void find_clock_behind(const struct api *api, struct found *found)
                     reason_make(REASON_FINDING_CLOCK_WENT_BACK, until_ms));
 }
 
-// Reports a run that has been queued too long. Long-running jobs such as servers may be holding all slots.
-static void find_waiting(const struct api *api, struct found *found)
-{
-    const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
-    if (first && first->state == QUEUE_WAITING && api->self->now_ms - first->since_ms >= PROBLEMS_WAIT_MS)
-        add_problem(found, about_job(first->owner),
-                    reason_make(REASON_FINDING_LONG_WAIT, ((const struct job *)first->owner)->name));
-}
-
-void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret)
+void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
 {
     struct found found = {.problems = ret};
     *ret = (struct problems){0};
@@ -455,7 +454,6 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
         return;
     find_own(api, &found);
     find_clock_behind(api, &found);
-    find_waiting(api, &found);
     find_dead(api, &found);
     find_unanswered(api, since_ms, &found);
     find_degraded(api, &found);
@@ -468,8 +466,7 @@ void problems_find(const struct api *api, uint64_t since_ms, struct problems *re
     if (api->self->authority.has_fork)
         add_problem(&found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
     // Job problems come last, because there may be thousands and they would crowd out the others.
-    find_failures(api, since_ms, &found);
-    find_job_problems(api, since_ms, &found);
+    find_unhealthy(api, query, &found);
     find_missing_features(api, &found);
     add_rest(&found);
 }

@@ -12,7 +12,6 @@ struct api;
 
 enum {
     PROBLEMS_COUNT_MAX = 16, // maximum problems listed; if there are more, the last entry says how many
-    PROBLEMS_WAIT_MS = 3600 * 1000, // a run queued for this long is reported as a problem
 };
 
 struct problems {
@@ -24,8 +23,8 @@ struct problems {
     size_t count;
 };
 
-// Collects all current problems. Job results that other nodes reported count only if they were received at or
-// after the monotonic time `since_ms`, and unanswered queries only if they began then or later.
-void problems_find(const struct api *api, uint64_t since_ms, struct problems *ret);
+// Collects all current problems. Reports from other nodes count only if they answer `query` or a later one,
+// and unanswered queries only if they began at or after the monotonic time `since_ms`.
+void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret);
 
 #endif

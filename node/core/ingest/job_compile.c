@@ -16,6 +16,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/blackout_state.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
@@ -266,7 +267,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         coalesce_write_job(ingest->runs, job->name);
         attempts_deinit(&job->attempts);
         jobs_clear_pending(ingest->jobs, job);
-        ledger_writer_reset_job(job);
+        outcomes_reset(job);
         triggers_reset_job(job);
         health_reset_job(job);
         evidence_reset(job);
@@ -287,6 +288,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.needs_clock = needs_clock(definition);
     job->spec.zone_tag = jobs_zone_tag(definition);
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
+    job->spec.expect_within_ms = definition->expect_within_ms;
     job->spec.has_circuit_breaker = definition->pause_after != 0;
     job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     job->spec.fanout_kind = (uint8_t)definition->fanout.kind;

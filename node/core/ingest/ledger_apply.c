@@ -351,7 +351,7 @@ static void apply_skip(struct ingest *ingest, struct job *job, const struct even
     const struct ledger_skip *skip = &row->is.skip;
     if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer))
         return;
-    ledger_writer_apply_skip(job, skip);
+    ledger_writer_apply_skip(ingest->jobs, job, skip);
     correct_times(ingest, job, skip->at_ms);
     const struct ledger_occurrence *subject = &skip->occurrence;
     struct trigger_state *state = trigger_of(job, subject);
@@ -409,10 +409,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         !(is_member ? is_near(ingest, row_last_due_ms(row)) : is_expelled_history(ingest, row)))
         return;
     retired_apply_cursor(ingest, row);
-    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
+    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP))
         completions_add(ingest->sources, row);
-        health_apply(ingest->sources, row);
-    }
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     if (row->kind == EVENT_ROW_CURSOR)

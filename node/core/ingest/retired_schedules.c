@@ -313,7 +313,9 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
 static void write_skip(struct ingest *ingest, const struct item_view *view, const struct ledger_skip *skip)
 {
     struct job *job = jobs_find(ingest->jobs, view->job.name), stand_in = view->job;
-    ledger_writer_apply_skip(job && job->incarnation == view->job.incarnation ? job : &stand_in, skip);
+    stand_in.row = NULL; // an earlier incarnation has no health
+    ledger_writer_apply_skip(ingest->jobs, job && job->incarnation == view->job.incarnation ? job : &stand_in,
+                             skip);
     ledger_writer_write_skip(ingest->ledger, skip);
     subscriptions_skip(&ingest->answers->watch, job, skip);
     attempts_deinit(&stand_in.attempts);

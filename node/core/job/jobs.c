@@ -53,7 +53,8 @@ static void job_free(struct job *job)
     breaker_free(job->breaker);
     attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
-    free(job->reported.warning);
+    free(job->reported.problem);
+    free(job->outcomes.skips.reason);
     free(job->path_warning);
     free(job->takeover.peers);
     free(job->takeover.early);

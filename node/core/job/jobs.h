@@ -24,6 +24,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
+#include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
 struct directory_node;
@@ -148,6 +149,7 @@ struct job_spec {
     // ahead.
     uint64_t signed_since;
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
+    uint64_t expect_within_ms;   // grace before a run is overdue (alerts/overdue.h), or 0 for the default
     // Monotonic time at which the job began waiting for its time zone to load, or 0
     uint64_t zone_requested_ms;
     uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
@@ -218,26 +220,40 @@ struct job_events {
     bool awaits_boot; // a boot trigger has not fired yet for this boot of the machine
 };
 
-// Summary of the results and skip records that this node has seen. Written by replication/ledger_writer.c.
+struct job_skips { // the runs that were skipped against the operator's intent since the job last ran
+    int64_t first_ms, last_ms; // wall times, or 0 if there are none
+    char *reason;              // owned; why the last one was skipped
+};
+
+// Summary of the results and skip records that this node has seen. Written by job_outcomes.c.
 struct job_outcomes {
     struct job_last last;
+    struct job_last outage;  // the latest run that did not happen because a node was offline
+    struct job_last failure; // the latest failure of any other kind
+    int64_t good_ms;         // due time of the latest success, or 0 if unknown
+    int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
+    int64_t progress_ms;     // wall time at which any attempt or task last ended
+    uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
+    struct job_skips skips;
     struct estimate estimate; // estimated duration of a run
 };
 
-// The job's status as other nodes reported it in reply to the latest status query. Written by api/api.c.
+// The job's health as other nodes reported it in reply to the latest status query. Written by api/api.c.
 struct job_reported {
-    struct job_last last;
-    char *warning;        // owned; the reported warning, or NULL
-    uint64_t received_ms; // monotonic time of the reply
+    struct health_summary summary;
+    char *problem;  // owned; the reason that came with the state, or NULL
+    uint64_t query; // id of the latest query whose replies confirmed the state
 };
 
-// Input for alerts and metrics. Written by alerts/job_health.c and alerts/health_report.c.
+// State of the reports to alert channels. Written by alerts/job_health.c and alerts/health_report.c.
 struct job_health {
-    int64_t bad_ms, good_ms; // due times of the latest failure and success, or 0 if unknown
-    uint8_t status;          // enum ledger_status of the latest failure
-    uint8_t wait_s;          // seconds to wait for further results before reporting to alert channels
-    bool is_channel;         // the job is an alert channel (alerts/alert_trigger.h)
-    bool is_unreported;      // changed since it was last reported to the alert channels
+    int64_t bad_ms;        // due time of the latest failure when the job was last checked
+    int64_t open_ms;       // `since_ms` of the reported trouble until a later run has ended, otherwise 0
+    int64_t problem_ms;    // wall time at which this node noticed the job's current problem, or 0
+    uint8_t state, status; // enum health_state and enum ledger_status in the last report
+    uint8_t wait_s;        // seconds to wait for further results before reporting
+    bool is_channel;       // the job is an alert channel (alerts/alert_trigger.h)
+    bool is_unreported;    // changed since it was last reported
     // Whether the disk query for the job's recent runs has been sent, and whether it has completed
     bool is_queried, is_read;
     // Whether the disk query for the job's latest results has been sent, and whether it has completed. The
@@ -367,6 +383,10 @@ bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *n
 // Returns true if the node matches the job's selector, its signer's scope and its resource demand, and has
 // the features that the job needs.
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *id);
+// Iterates over the members of the fleet that match the job, online or not. Pass NULL as `last` to start;
+// returns NULL at the end.
+const struct directory_node *jobs_next_node(const struct jobs *jobs, const struct job *job,
+                                            const struct directory_node *last);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);

@@ -76,3 +76,14 @@ bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct n
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     return node && jobs_reaches(&reach, node);
 }
+
+const struct directory_node *jobs_next_node(const struct jobs *jobs, const struct job *job,
+                                            const struct directory_node *last)
+{
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    while ((last = directory_next(&jobs->self->directory, last)))
+        if (jobs_selects(&reach, last) && fleet_state_of(jobs->fleet, &last->id) != FLEET_LEFT &&
+            !fleet_is_obsolete(jobs->fleet, last))
+            break;
+    return last;
+}

@@ -96,6 +96,8 @@ bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
 // left, or did not reply in time after this node started or woke up. A node that has just restarted does not
 // count as offline, because it may know of runs that no other node does.
 bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id);
+// Returns true if an operator has labelled the node `may-sleep=yes`, so that its being offline is no problem.
+bool fleet_may_sleep(const struct fleet *fleet, const struct node_id *id);
 // Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
 // Returns true if the node announces that it cannot be dialled (transport/reachability.h).

@@ -9,6 +9,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/state/self.h"
+#include "proto/record/health_summary.h"
 
 #include <string.h>
 
@@ -246,6 +247,12 @@ static bool has_just_joined(const struct fleet *fleet)
 {
     const struct directory_node *self = directory_find(&fleet->self->directory, &fleet->self->id);
     return self && fleet->self->wall_ms - self->admitted_ms <= AWAITED_MS;
+}
+
+bool fleet_may_sleep(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&fleet->self->directory, id);
+    return node && health_may_sleep(&node->labels);
 }
 
 bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node)

@@ -1,5 +1,6 @@
 #include "node/core/query/node_metrics.h"
 
+#include "node/core/alerts/health_check.h"
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
@@ -132,8 +133,11 @@ static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
         walk->held_count += reports;
         return;
     }
-    if (reports)
-        walk->items[walk->count++] = health_of(job);
+    if (reports) {
+        struct health_check check;
+        health_check_job(ingest->schedule, job, HEALTH_FOR_METRICS, &check);
+        walk->items[walk->count++] = health_check_message(job, &check.summary);
+    }
     walk->passed = job;
 }
 

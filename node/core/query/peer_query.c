@@ -5,6 +5,8 @@
 #include "crdt/node_directory.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/core/alerts/health_check.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
@@ -274,43 +276,37 @@ static void send_reply(struct ingest *ingest, const struct peer_query_incoming *
     links_send(ingest->net, &incoming->from, MESSAGE_REPLY, buffer_view(&body));
 }
 
-// Returns the warning to show for the job, or NULL if there is none. If the job needs a feature that this
-// node's version lacks, the warning says so. Such a node remains the owner only while no other is eligible.
-static const char *problem_of(const struct ingest *ingest, const struct job *job, struct reason *buffer)
+// Returns true if a reply to a status query must include the summary. For `katydid status`, a healthy job is
+// included only if it has had trouble lately, because a replica may not know yet that the trouble is over.
+static bool is_worth_reporting(const struct ingest *ingest, const struct message_query *message,
+                               const struct health_summary *summary)
 {
-    const struct definition *definition = job->spec.is_denied ? jobs_definition(ingest->jobs, job) : NULL;
-    const char *need = definition ? features_find_missing(&ingest->self->features, definition) : NULL;
-    if (!need)
-        return jobs_warning(job);
-    const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
-    *buffer = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
-    return buffer->packed;
+    if (health_is_bad(summary->state) || summary->state == HEALTH_UNKNOWN)
+        return summary->state != HEALTH_UNKNOWN;
+    if (!message->failed)
+        return summary->last_ms || summary->retry_ms;
+    return summary->bad_ms > ingest->self->wall_ms - ALERT_REMINDER_MS;
 }
 
-// Sends node `to` the latest results of the jobs that this node owns. The results come from memory and are
-// packed into as few messages as possible.
+// Sends node `to` the health of the jobs that this node knows about, in as few messages as possible.
 static void reply_latest(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
-    struct message_latest latest[PEER_QUERY_LATEST_COUNT];
+    AUTO_FREE struct message_health *latest = base_alloc(PEER_QUERY_LATEST_COUNT, sizeof *latest);
     struct message_reply reply = {.latest = latest};
     const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         const struct job *job = ingest->jobs->items[i];
-        struct reason buffer;
-        const char *problem = problem_of(ingest, job, &buffer);
-        bool is_wanted = problem || (message->failed ? jobs_is_failure(&job->outcomes.last)
-                                                     : job->outcomes.last.due_ms != 0);
-        if (job->ownership.role != OWNER_STATE_OWNER || !is_wanted ||
-            (message->job[0] && strcmp(message->job, job->name) != 0))
+        struct health_check check;
+        if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0))
             continue;
-        struct message_latest *one = &latest[reply.latest_count++];
-        *one = (struct message_latest){.due_ms = job->outcomes.last.due_ms,
-                                       .status = job->outcomes.last.status,
-                                       .problem = problem ? problem : ""};
-        snprintf(one->job, sizeof one->job, "%s", job->name);
-        if (reply.latest_count < PEER_QUERY_LATEST_COUNT &&
-            !problem) // a message has room for one job warning only
+        health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
+        if ((job->spec.is_paused && !health_is_responsible(job)) ||
+            !is_worth_reporting(ingest, message, &check.summary))
             continue;
+        latest[reply.latest_count] = health_check_message(job, &check.summary);
+        latest[reply.latest_count++].problem = check.problem.packed[0] ? check.problem.packed : "";
+        if (reply.latest_count < PEER_QUERY_LATEST_COUNT && !check.problem.packed[0])
+            continue; // a message has room for one problem text only
         send_reply(ingest, &incoming, &reply);
         reply.latest_count = 0;
     }

@@ -17,6 +17,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/local/control_protocol.h"
+#include "proto/record/health_summary.h"
 
 struct event_row;
 struct history_page;
@@ -64,10 +65,10 @@ struct answer_source { // a node that is queried for metrics
 };
 
 struct answer_job_status { // a job's status, merged from the nodes' metrics replies
-    int64_t good_ms, bad_ms;
-    uint32_t tag; // hash of the job name, or 0 if the entry is unused
+    struct health_summary summary;
+    int64_t good_ms; // the latest success; for a job that runs on every node, the oldest of the nodes' latest
+    uint32_t tag;    // hash of the job name, or 0 if the entry is unused
     uint16_t failing_count;
-    uint8_t status; // enum ledger_status of the latest failure
 };
 
 struct answer_metrics {
@@ -103,6 +104,7 @@ struct answer {
     size_t unread_bytes;            // output bytes sent since the client last caught up
     bool is_behind;                 // in state FOLLOWING: the disk has output not yet sent
     size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
+    uint64_t health_query;          // id of the status query; replies to earlier ones are out of date
     uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
     uint64_t patience_ms;           // later deadline for peers that are only slow, or 0 if there is none
     struct buffer request;          // owned; the encoded query, kept for sending it again

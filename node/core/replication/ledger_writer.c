@@ -1,12 +1,12 @@
 #include "node/core/replication/ledger_writer.h"
 
 #include "node/core/clock/clock_trust.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/circuit_breaker.h"
-#include "node/ledger/run_outcome.h"
 #include "proto/base/limits.h"
 #include "proto/record/ledger_records.h"
 
@@ -55,31 +55,13 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
-// Returns true if the command failed and will be retried, so that the outcome of the run is still open.
-static bool awaits_retry(const struct jobs *jobs, const struct job *job, const struct ledger_result *result)
-{
-    return ledger_status_is(result->status, LEDGER_IS_COMMAND_FAILURE) && job->row &&
-           !run_result_is_final(jobs_definition(jobs, job), result);
-}
-
 void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer)
 {
     attempts_result(&job->attempts, result, signer);
-    bool is_task = jobs_is_task(job, &result->occurrence.target);
-    bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
-    if (job->breaker && !is_task)
+    if (job->breaker && !jobs_is_task(job, &result->occurrence.target))
         breaker_result(job->breaker, result);
-    int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
-    if (!is_task && !awaits_retry(jobs, job, result))
-        jobs_update_last(&job->outcomes.last, result->status,
-                         result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
-    for (uint32_t i = 0; has_duration && i < result->count; i++) {
-        int64_t ended_ms = ledger_result_ended_ms(result, i);
-        int64_t took_ms =
-            ended_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
-        estimate_add(&job->outcomes.estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
-    }
+    outcomes_add_result(jobs, job, result);
 }
 
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)
@@ -115,14 +97,12 @@ void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *s
     kept->reason = base_copy_text(skip->reason);
 }
 
-void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip)
+void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)
 {
     attempts_skip(&job->attempts, skip);
-    if (jobs_is_task(job, &skip->occurrence.target))
-        return;
-    if (job->breaker)
+    if (job->breaker && !jobs_is_task(job, &skip->occurrence.target))
         breaker_skip(job->breaker, skip);
-    jobs_update_last(&job->outcomes.last, skip->status, skip->last_due_ms ? skip->last_due_ms : skip->at_ms);
+    outcomes_add_skip(jobs, job, skip);
 }
 
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
@@ -130,9 +110,4 @@ void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cur
     assert(cursor->incarnation % 2 ==
            1); // an even incarnation number means that the job is deleted, and peers would reject its cursor
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
-}
-
-void ledger_writer_reset_job(struct job *job)
-{
-    job->outcomes.estimate = (struct estimate){0};
 }

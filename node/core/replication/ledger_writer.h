@@ -34,11 +34,8 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
 void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
-void ledger_writer_apply_skip(struct job *job, const struct ledger_skip *skip);
+void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip);
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
-
-// Forgets the job's estimated run time; call when the job is created anew under the same name
-void ledger_writer_reset_job(struct job *job);
 
 #endif

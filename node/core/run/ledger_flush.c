@@ -82,8 +82,7 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
         }
 }
 
-// Passes the batch's results and skip records to the jobs that depend on these jobs, and to the tracking of
-// job health.
+// Passes the batch's results and skip records to the jobs that depend on these jobs.
 static void notify_downstream(struct runs *runs, const struct batch *batch, const struct hash *id,
                               struct bytes envelope)
 {
@@ -93,7 +92,6 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         completions_add(runs->sources, &row);
-        health_apply(runs->sources, &row);
     }
     completions_offer(runs->sources, id, envelope);
 }

@@ -49,7 +49,7 @@ static bool stays_unreachable(struct schedule *schedule, const struct node_id *n
 static bool find_blocked_alert(struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     const struct health *health = &schedule->sources->health;
-    for (size_t i = 0; jobs_is_failure(&job->outcomes.last) && i < health->recipient_count; i++)
+    for (size_t i = 0; job->health.open_ms && i < health->recipient_count; i++)
         if (stays_unreachable(schedule, &health->recipients[i])) {
             *ret = reason_make(REASON_ALERTS_BLOCKED, explain_path(schedule, &health->recipients[i]).packed);
             return true;

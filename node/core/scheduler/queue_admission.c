@@ -16,6 +16,10 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
 {
     static const struct definition none = {0};
     const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
+    // An alert takes no slot, because it may have to report that all slots are held.
+    static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
+    const bool is_channel = definition_channel_name(job->name) && !definition->demand.count;
+    const struct resources demand = is_channel ? (struct resources){&no_slot, 1} : definition->demand;
     bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
     const struct queue_params params = {
@@ -23,8 +27,8 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
         .length_ms = definition->length_ms ? definition->length_ms : estimate_ms,
         .priority = (uint8_t)(definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT),
         .is_guess = is_guess,
-        .preemptible = definition->preemptible};
-    return queue_add(&schedule->jobs->queue, &params, &definition->demand, schedule->self->now_ms);
+        .preemptible = is_channel ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
+    return queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);
 }
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)

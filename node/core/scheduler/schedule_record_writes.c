@@ -98,7 +98,7 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     record.root = cause_root(schedule->sources, job, first);
     record.last_due_ms = last_ms;
     record.at_ms = schedule->self->wall_ms;
-    ledger_writer_apply_skip(job, &record);
+    ledger_writer_apply_skip(schedule->jobs, job, &record);
     subscriptions_skip(&schedule->answers->watch, job, &record);
     ledger_writer_write_skip(schedule->ledger, &record);
 }
@@ -168,7 +168,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     record.last_due_ms = key->due_ms;
     record.at_ms = schedule->self->wall_ms;
     record.count = 1;
-    ledger_writer_apply_skip(job, &record);
+    ledger_writer_apply_skip(schedule->jobs, job, &record);
     subscriptions_skip(&schedule->answers->watch, job, &record);
     coalesce_skip(schedule->runs, &record, step_ms);
 }

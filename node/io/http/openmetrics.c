@@ -264,7 +264,7 @@ static const struct {
     [JOB_SUCCESS] = {"job_last_success_timestamp_seconds", "gauge",
                      "Due time of the last successful run; for a job that runs on every node, the oldest across nodes."},
     [JOB_FAILING] = {"job_failing", "gauge",
-                     "1 if the job has failed and not succeeded since; for a job that runs on every node, "
+                     "1 if the job has failed, is overdue or cannot run; for a job that runs on every node, "
                      "the number of failing nodes."},
     [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
 };

@@ -86,6 +86,10 @@ static void describe_definition(struct object out, const struct definition *defi
 
 static void describe_state(struct object out, const struct control_job *job)
 {
+    static const char *const STATES[] = {
+        [HEALTH_UNKNOWN] = "unknown", [HEALTH_OK] = "ok",          [HEALTH_RETRYING] = "retrying",
+        [HEALTH_PAUSED] = "paused",   [HEALTH_ASLEEP] = "asleep",  [HEALTH_OVERDUE] = "overdue",
+        [HEALTH_FAILED] = "failed",   [HEALTH_PROBLEM] = "problem"};
     object_text(out, "when_text", job->when);
     object_text(out, "where_text", job->where);
     object_bool(out, "running", job->running);
@@ -98,7 +102,9 @@ static void describe_state(struct object out, const struct control_job *job)
     object_time(last, "due", job->last_due_ms);
     object_outcome(last, "outcome", job->last_status);
     object_reason(out, "problem", job->problem);
-    object_bool(out, "needs_attention", job->needs_attention);
+    object_enum(out, "health", OBJECT_WORDS(STATES), job->health);
+    object_bool(out, "needs_attention", health_is_bad(job->health));
+    object_time(out, "retry", job->retry_ms);
     object_bool(out, "state_unknown", job->is_unknown);
     object_count(out, "conflict_count", job->conflict_total);
     if (object_is_requested(out, "signed_definition"))

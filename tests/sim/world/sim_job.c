@@ -212,6 +212,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .priority = job->priority ? job->priority + 1 : 0,
                                     .length_ms = job->length_ms,
                                     .wait_limit_ms = job->wait_limit_ms,
+                                    .expect_within_ms = job->expect_within_ms,
                                     .preemptible = job->preemptible,
                                     .demand = job->demand,
                                     .max_parallel = job->max_parallel,

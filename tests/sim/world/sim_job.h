@@ -60,6 +60,7 @@ struct sim_job {
     uint32_t keep_runs; // 0 keeps all runs
     uint32_t priority;  // 1 to 100, or 0 for the default
     uint64_t length_ms, wait_limit_ms;
+    uint64_t expect_within_ms;
     enum definition_preemptible preemptible;
     struct resources demand;
     uint32_t max_parallel, rate;

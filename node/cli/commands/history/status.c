@@ -94,6 +94,8 @@ struct overview {
     struct job_entry *failed; // owned: failed jobs, with their last due times
     size_t failed_count, failed_capacity;
     struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
+    struct job_entry retry;            // the earliest pending retry
+    size_t retry_count;                // number of jobs with a pending retry
 };
 
 static void insert_next(struct overview *overview, struct job_entry job)
@@ -121,6 +123,9 @@ static void fetch_jobs(struct overview *overview)
         snprintf(job.name, sizeof job.name, "%s", row->job);
         if (last_run_failed(row))
             *APPEND(overview->failed, overview->failed_count, overview->failed_capacity) = job;
+        job.at_ms = row->retry_ms;
+        if (job.at_ms && (!overview->retry_count++ || job.at_ms < overview->retry.at_ms))
+            overview->retry = job;
         job.at_ms = row->paused || !row->owner[0] ? 0 : row->next_ms;
         insert_next(overview, job);
     }
@@ -240,6 +245,21 @@ static void print_next(const struct overview *overview)
         wrap_line("  next       ", (const char *)text.data, 13);
 }
 
+static void print_retries(const struct overview *overview)
+{
+    const struct job_entry *job = &overview->retry;
+    const int64_t now_ms = clock_wall_ms();
+    if (!overview->retry_count)
+        return;
+    AUTO_FREE char *text =
+        print_new("%s %s%s", name_short_job(job->name),
+                  job->at_ms > now_ms ? print_relative(job->at_ms, now_ms).text : "now",
+                  overview->retry_count > 1
+                      ? print_format(", and %s", print_count(overview->retry_count - 1, "more job").text).text
+                      : "");
+    wrap_line("  retrying   ", text, 13);
+}
+
 static void print_overview(const struct control_status *status, const char *directory, uint64_t until_ms)
 {
     struct overview overview = {.until_ms = until_ms};
@@ -254,6 +274,7 @@ static void print_overview(const struct control_status *status, const char *dire
     if (has_jobs) {
         putchar('\n');
         print_day(&overview);
+        print_retries(&overview);
         print_next(&overview);
     }
     client_close(&overview.client);

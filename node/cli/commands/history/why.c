@@ -129,6 +129,8 @@ static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does 
 // ---- the event log ----
 
 struct inquiry {
+    struct control_job row;              // zeroed if the job is deleted; only the numbers stay valid
+    struct reason problem;               // copy of row.problem
     struct zone_file zone;               // zone for parsing and printing times
     char note[JOB_TIME_NOTE_SIZE];       // how the typed time was interpreted, or ""
     const struct definition *definition; // NULL if the job is unknown
@@ -292,6 +294,24 @@ static void print_head(const struct inquiry *inquiry)
         wrap_line("  > ", inquiry->last_line.text, 4);
 }
 
+// Prints what the agent says about the job's present health, unless the run above already shows it.
+static void print_health(const struct inquiry *inquiry)
+{
+    const struct control_job *row = &inquiry->row;
+    const char *problem = inquiry->problem.packed;
+    if (inquiry->has_time)
+        return;
+    if (row->retry_ms)
+        wrap_format("retry pending: %s",
+                    local_time_short(inquiry->zone.zone, row->retry_ms / 1000 * 1000, inquiry->now_ms).text);
+    if (row->health == HEALTH_FAILED && row->last_status != inquiry->why.status)
+        wrap_format("not healthy: the last run, due %s, %s",
+                    local_time_short(inquiry->zone.zone, row->last_due_ms, inquiry->now_ms).text,
+                    print_outcome(row->last_status));
+    if (health_is_bad(row->health) && problem[0] && !strstr(inquiry->why.reason, problem))
+        wrap_format("not healthy: %s", local_time_reason(inquiry->zone.zone, problem, inquiry->now_ms).text);
+}
+
 static void print_screen(const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
@@ -312,6 +332,7 @@ static void print_screen(const struct inquiry *inquiry)
         wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
                     RUNS_WHEN[inquiry->upstream.wanted]);
     print_join(inquiry);
+    print_health(inquiry);
     task_rows_print(&inquiry->tasks);
     if (inquiry->tasks.count)
         putchar('\n');
@@ -417,6 +438,10 @@ static int explain(const struct command_line *line, const char *job, struct inqu
     struct control_request request = {.kind = CONTROL_WHY, .job = job};
     RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(session_find_job(&session, job));
+    if (session.view.row) {
+        inquiry->row = *session.view.row;
+        reason_append(&inquiry->problem, inquiry->row.problem);
+    }
     inquiry->definition = session.view.row ? &session.view.signed_.definition : NULL;
     RETURN_IF_ERROR(job_time_open_zone(line, inquiry->definition, &inquiry->zone));
     RETURN_IF_ERROR(read_time(line, inquiry, &request.at_ms));

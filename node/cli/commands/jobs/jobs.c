@@ -52,7 +52,7 @@ static const char *copy_text(struct list *list, const char *text)
 
 static enum rank rank_of(const struct control_job *job)
 {
-    if (last_run_failed(job) && (!job->paused || job->problem[0]))
+    if (last_run_failed(job))
         return RANK_FAILED;
     return job->problem[0] ? RANK_STUCK : RANK_OK;
 }
@@ -166,6 +166,8 @@ static void add_last(const struct list *list, const struct row *row, struct grid
         grid_add_colour(grid, "running", TERMINAL_BLUE);
     else if (row->waiting)
         grid_add_colour(grid, queue_row_state(row->waiting), queue_row_colour(row->waiting));
+    else if (job->health == HEALTH_RETRYING)
+        grid_add_colour(grid, "retry pending", TERMINAL_YELLOW);
     else if (is_unknown(list, job))
         grid_add_colour(grid, "?", TERMINAL_YELLOW);
     else if (job->last_due_ms)
@@ -189,6 +191,10 @@ static void add_cells(const struct list *list, const struct row *row, struct gri
     add_last(list, row, grid);
     if (job->paused)
         grid_add_colour(grid, "paused", TERMINAL_YELLOW);
+    else if (job->health == HEALTH_ASLEEP)
+        grid_add(grid, "node asleep");
+    else if (job->retry_ms > clock_wall_ms() && (!job->next_ms || job->retry_ms <= job->next_ms))
+        grid_add(grid, print_format("retry %s", print_relative(job->retry_ms, clock_wall_ms()).text).text);
     else
         grid_add(grid, job->next_ms ? print_relative(job->next_ms, clock_wall_ms()).text : "-");
     if (job->problem[0])

@@ -364,8 +364,8 @@ static int send_alert(const struct command_line *line)
                            "`katydid notify test NAME`");
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(
-        alert_message_write(&client, encoded ? &alert : NULL, definition_channel_name(job), &message));
+    RETURN_IF_ERROR(alert_message_write(&client, encoded ? &alert : NULL, definition_channel_name(job),
+                                        !command_line_has(line, "no-logs"), &message));
     // Disconnect from the agent first, because delivering the alert can be slow and does not need the agent.
     client_close(&client);
     return deliver(&destination, &message);
@@ -396,7 +396,7 @@ int commands_notify(const struct command_line *line)
             continue;
         if (line->argument_count < KINDS[i].count_min || line->argument_count > KINDS[i].count_max)
             return print_usage("usage: katydid notify%s", KINDS[i].usage);
-        if (KINDS[i].run != add && find_option_of_add(line))
+        if (KINDS[i].run != add && KINDS[i].run != send_alert && find_option_of_add(line))
             return print_usage("--%s applies only to `notify add`", find_option_of_add(line));
         return KINDS[i].run(line);
     }

@@ -160,6 +160,8 @@ static int print_job(const struct display *display)
     else if (row->last_due_ms)
         wrap_field("last      ", "%s %s%s", ledger_status_text(row->last_status),
                    time_of(display, row->last_due_ms).text, row->running ? "; running now" : "");
+    if (row->retry_ms)
+        wrap_field("retry     ", "pending, at %s", time_of(display, row->retry_ms).text);
     print_signature(display);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);

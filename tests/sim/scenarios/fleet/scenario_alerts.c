@@ -235,6 +235,9 @@ static void offline_node_and_blocked_job_raise_alerts(void **state)
     struct sim_node *pi = scenario_owner(sim, "phone");
     char name[8];
     snprintf(name, sizeof name, "n%zu", pi->index + 1);
+    static const struct definition_trigger OF_JOBS = {
+        .kind = DEFINITION_ALERT, .changes = DEFINITION_OF_JOBS, .delay_ms = MINUTES(2)};
+    scenario_define(pi, &(struct sim_job){.name = "jobs-only", .waits = &OF_JOBS});
     scenario_define(pi, &(struct sim_job){.name = "sensor",
                                           .every_ms = HOURS(24),
                                           .anchor_ms = sim_wall_ms(sim) + (int64_t)MINUTES(3),
@@ -248,14 +251,15 @@ static void offline_node_and_blocked_job_raise_alerts(void **state)
     sim_node_power_cut(pi);
     sim_run(sim, MINUTES(4));
     assert_string_equal(node_alerts(pi), "B");
-    assert_string_equal(job_alerts(sim, "sensor"), "B");
+    assert_string_equal(job_alerts(sim, "sensor"), ""); // the alert about the node stands for its jobs
+    assert_int_equal(scenario_starts(sim, "jobs-only"), 1);
     restart(scenario_owner(sim, "phone"));
     sim_run(sim, MINUTES(3));
     sim_node_switch_on(pi);
     sim_run(sim, MINUTES(3));
     assert_string_equal(node_alerts(pi), "BW");
-    assert_string_equal(job_alerts(sim, "sensor"), "BW");
-    assert_int_equal(scenario_starts(sim, "phone"), 4);
+    assert_int_equal(scenario_starts(sim, "phone"), 2);
+    assert_int_equal(scenario_starts(sim, "jobs-only"), 2);
     scenario_end(sim);
 }
 

@@ -45,7 +45,7 @@ static void collect_reply(const struct control_reply *reply, void *context)
         snprintf(report->discipline, sizeof report->discipline, "%s", reply->is.queue.discipline);
     } else if (reply->kind == CONTROL_REPLY_STATUS) {
         for (size_t i = 0; i < reply->is.status.problem_count; i++)
-            if (reason_code(reply->is.status.problems[i]) == REASON_FINDING_LONG_WAIT)
+            if (reason_code(reply->is.status.problems[i]) == REASON_FINDING_JOB_OVERDUE)
                 reason_copy(report->text, sizeof report->text,
                             reason_text(reply->is.status.problems[i]).text);
     } else if (reply->kind == CONTROL_REPLY_QUEUE_ENTRY && !report->count++) {
@@ -225,7 +225,7 @@ static void run_is_missed_at_wait_limit_or_waits_hours_without_one(void **state)
     assert_string_equal(report.text, "wait limit: waited 5m in the queue");
     assert_string_equal(query(sim->nodes[0], CONTROL_STATUS, "").text, "");
     sim_run(sim, HOURS(1));
-    assert_non_null(strstr(query(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has been queued"));
+    assert_non_null(strstr(query(sim->nodes[0], CONTROL_STATUS, "").text, "job patient: overdue since"));
     sim_run(sim, HOURS(1));
     scenario_all(sim->nodes[0], "patient", LEDGER_OK);
     scenario_end(sim);

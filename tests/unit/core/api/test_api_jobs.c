@@ -1,5 +1,6 @@
 // test_api_jobs.c - tests the job status that clients see: owner, last outcome and next due time.
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/query/pending_answer.h"
 #include "proto/peer/message.h"
 #include "tests/unit/support/support_client.h"
@@ -109,8 +110,14 @@ static enum ledger_status last_status(void)
 
 static void report_latest(enum ledger_status status, int64_t after_ms)
 {
-    struct message_latest latest = {
-        .job = "main/backup", .due_ms = SUPPORT_WALL_MS + after_ms, .status = status, .problem = ""};
+    const int64_t due_ms = SUPPORT_WALL_MS + after_ms;
+    struct message_health latest = {.job = "main/backup", .incarnation = 1, .problem = ""};
+    latest.summary = (struct health_summary){.state = HEALTH_OK, .good_ms = due_ms};
+    if (status != LEDGER_OK)
+        latest.summary =
+            (struct health_summary){.state = HEALTH_FAILED, .bad_ms = due_ms, .status = (uint8_t)status};
+    latest.summary.since_ms = latest.summary.last_ms = due_ms;
+    latest.summary.last_status = (uint8_t)status;
     api_latest(&core->api, core->answers.items[0]->query, &latest);
 }
 
@@ -120,18 +127,18 @@ static void query_all(void)
     assert_int_equal(core->answers.count, 1); // the other node has not replied yet
 }
 
-static void last_outcome_comes_from_the_owner(void **state)
+static void failure_on_any_node_counts_until_a_later_success(void **state)
 {
     (void)state;
     (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
-    jobs_update_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
+    outcomes_add(job, LEDGER_OK, SUPPORT_WALL_MS, "");
     query_all();
     report_latest(LEDGER_FAILED, 2000);
-    report_latest(LEDGER_OK, 1000); // an older result from the previous owner
+    report_latest(LEDGER_OK, 1000);                 // an older result from the previous owner
+    assert_int_equal(last_status(), LEDGER_FAILED); // although this node is the owner
+    report_latest(LEDGER_OK, 3000);
     assert_int_equal(last_status(), LEDGER_OK);
-    job->ownership.role = OWNER_STATE_NONE;
-    assert_int_equal(last_status(), LEDGER_FAILED);
 }
 
 static void per_node_job_reports_a_failure_on_any_node(void **state)
@@ -140,7 +147,7 @@ static void per_node_job_reports_a_failure_on_any_node(void **state)
     (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
     job->spec.is_per_node = true;
-    jobs_update_last(&job->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
+    outcomes_add(job, LEDGER_OK, SUPPORT_WALL_MS, "");
     query_all();
     report_latest(LEDGER_FAILED, 1000);
     report_latest(LEDGER_OK, 2000); // a newer result from another node
@@ -176,7 +183,7 @@ int main(void)
         SUPPORT_CORE_TEST(named_jobs_come_in_order_without_peer_queries),
         SUPPORT_CORE_TEST(deleted_job_reports_only_its_incarnation),
         SUPPORT_CORE_TEST(next_due_time_skips_blackouts),
-        SUPPORT_CORE_TEST(last_outcome_comes_from_the_owner),
+        SUPPORT_CORE_TEST(failure_on_any_node_counts_until_a_later_success),
         SUPPORT_CORE_TEST(per_node_job_reports_a_failure_on_any_node),
         SUPPORT_CORE_TEST(owner_without_a_given_node_is_predicted),
     };

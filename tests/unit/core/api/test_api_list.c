@@ -1,4 +1,5 @@
 // test_api_list.c - tests paged job listings filtered by name, failure, owner and due time.
+#include "node/core/job/job_outcomes.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
 
@@ -77,9 +78,9 @@ static void failing_and_conflicting_jobs_are_found(void **state)
     (void)state;
     add_jobs(5);
     struct job **jobs = core->jobs.items;
-    jobs_update_last(&jobs[0]->outcomes.last, LEDGER_OK, SUPPORT_WALL_MS);
-    jobs_update_last(&jobs[1]->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
-    jobs_update_last(&jobs[2]->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    outcomes_add(jobs[0], LEDGER_OK, SUPPORT_WALL_MS, "");
+    outcomes_add(jobs[1], LEDGER_FAILED, SUPPORT_WALL_MS, "");
+    outcomes_add(jobs[2], LEDGER_FAILED, SUPPORT_WALL_MS, "");
     jobs[2]->spec.is_paused = true; // a paused job is not listed as failing
     jobs_set_problem(jobs[3], "trigger 1: never");
     assert_string_equal(LIST(.failed = true), "j001 j003");

@@ -100,10 +100,11 @@ static void forged_node_name_and_future_times_are_ignored(void **state)
 {
     (void)state;
     query_metrics();
-    send_page(
-        (struct message_health){.job = "main/backup", .incarnation = 1, .good_ms = 2 * core->self.wall_ms},
-        &(struct control_reply){.kind = CONTROL_REPLY_METRICS,
-                                .is.metrics = {.node = "somebody", .waiting = 3}});
+    send_page((struct message_health){.job = "main/backup",
+                                      .incarnation = 1,
+                                      .summary.good_ms = 2 * core->self.wall_ms},
+              &(struct control_reply){.kind = CONTROL_REPLY_METRICS,
+                                      .is.metrics = {.node = "somebody", .waiting = 3}});
     const struct support_replies *got = read_reply();
     assert_string_equal(got->replies[0].is.metrics.node, fleet_node_name(&core->fleet, &other));
     assert_int_equal(got->replies[0].is.metrics.waiting, 3);

@@ -2,6 +2,7 @@
 // to run next.
 #include "node/core/api/api.h"
 #include "node/core/api/status_problems.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/ownership/takeover.h"
 #include "tests/unit/support/support_core.h"
 
@@ -22,7 +23,7 @@ static struct problems find(void)
 {
     struct problems problems;
     core->self.confined = MEMBER_CONFINED_FULL;
-    problems_find(&core->api, 1, &problems);
+    problems_find(&core->api, 1, 1, &problems);
     return problems;
 }
 
@@ -74,19 +75,24 @@ static void failed_job_is_reported_until_it_succeeds(void **state)
 {
     (void)state;
     struct job *job = job_called("backup");
-    jobs_update_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    outcomes_add(job, LEDGER_FAILED, SUPPORT_WALL_MS, "");
     assert_one_problem("job backup: failed", "`katydid why backup`");
     assert_int_equal(find().findings[0].topic, CONTROL_OF_JOB);
     assert_string_equal(find().findings[0].subject, "main/backup");
     job->spec.is_paused = true;
     assert_no_problem();
     job->spec.is_paused = false;
-    job->ownership.role = OWNER_STATE_NONE; // only the owner's outcome counts
+    job->ownership.role = OWNER_STATE_NONE;
+    assert_one_problem("job backup: failed", "`katydid why backup`"); // as a replica
+    job->ownership.promised.number = 0; // any other node's outcome may be out of date
     assert_no_problem();
-    job->reported.last = job->outcomes.last;
-    job->reported.received_ms = 1;
+    job->reported.summary = (struct health_summary){.state = HEALTH_FAILED,
+                                                    .status = LEDGER_FAILED,
+                                                    .bad_ms = SUPPORT_WALL_MS,
+                                                    .since_ms = SUPPORT_WALL_MS};
+    job->reported.query = 1;
     assert_one_problem("job backup: failed", "`katydid why backup`");
-    job->reported.received_ms = 0; // no report has been received from the owner yet
+    job->reported.query = 0; // no report has been received from the owner yet
     assert_no_problem();
 }
 
@@ -98,7 +104,7 @@ static void longest_job_name_is_not_truncated_in_the_hint(void **state)
     const char *own = job->name;
     job->name = memset(name, 'x', sizeof name - 1);
     snprintf(advice, sizeof advice, "`katydid why %s`", name);
-    jobs_update_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    outcomes_add(job, LEDGER_FAILED, SUPPORT_WALL_MS, "");
     assert_one_problem("failed", advice);
     job->name = own;
 }

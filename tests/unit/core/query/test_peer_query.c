@@ -2,6 +2,7 @@
 // unreachable nodes.
 #include "node/core/api/api.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/peer_reply_gathering.h"
 #include "proto/base/arena.h"
@@ -232,18 +233,22 @@ static void record_with_many_rows_is_sent_once(void **state)
     assert_false(peer_query_row(&core->ingest, query, &row)); // the query has finished
 }
 
-static void only_the_owner_reports_the_last_outcome(void **state)
+static void only_the_owner_and_replicas_report_a_failure(void **state)
 {
     (void)state;
     struct arena arena = {0};
     struct job *job = jobs_find(&core->jobs, "main/backup");
-    jobs_update_last(&job->outcomes.last, LEDGER_FAILED, SUPPORT_WALL_MS);
+    outcomes_add(job, LEDGER_FAILED, SUPPORT_WALL_MS, "");
     receive_query(MESSAGE_QUERY_STATUS);
     const struct message_reply reply = last_reply(&arena);
     assert_int_equal(reply.latest_count, 1);
-    assert_int_equal(reply.latest[0].status, LEDGER_FAILED);
+    assert_int_equal(reply.latest[0].summary.status, LEDGER_FAILED);
     arena_deinit(&arena);
     job->ownership.role = OWNER_STATE_NONE;
+    receive_query(MESSAGE_QUERY_STATUS);
+    assert_int_equal(last_reply(&arena).latest_count, 1);
+    arena_deinit(&arena);
+    job->ownership.promised.number = 0; // not a replica either
     receive_query(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_reply(&arena).latest_count, 0);
     arena_deinit(&arena);
@@ -272,7 +277,7 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
     strcpy(reply.latest[0].job, job->name);
     support_client_send(core, (struct control_request){.kind = CONTROL_JOBS});
     api_latest(&core->api, core->answers.items[0]->query, &reply.latest[0]);
-    assert_string_equal(api_job_state(&core->api, job).problem, reply.latest[0].problem);
+    assert_string_equal(api_job_state(&core->api, job, 1).health.problem.packed, reply.latest[0].problem);
     arena_deinit(&arena);
 }
 
@@ -298,7 +303,7 @@ int main(void)
         TEST(query_is_repeated_a_few_times_if_its_link_breaks),
         TEST(unknown_job_has_no_history),
         TEST(record_with_many_rows_is_sent_once),
-        TEST(only_the_owner_reports_the_last_outcome),
+        TEST(only_the_owner_and_replicas_report_a_failure),
         TEST(concurrent_queries_per_node_are_limited),
         TEST(an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it),
         TEST(an_unsupported_query_ends_at_once_as_incomplete),

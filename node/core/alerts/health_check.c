@@ -1,0 +1,247 @@
+#include "node/core/alerts/health_check.h"
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
+#include "crdt/table_job_merge.h"
+#include "crdt/table_record.h"
+#include "node/calendar/due_times.h"
+#include "node/core/alerts/overdue.h"
+#include "node/core/job/job_outcomes.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension_skips.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/retry_backoff.h"
+#include "proto/record/definition.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool health_is_responsible(const struct job *job)
+{
+    return job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips;
+}
+
+// --- sleeping nodes ---
+
+// Returns true if every node that can run the job is allowed to sleep. For a job that runs on every node,
+// only this node counts.
+static bool may_sleep(const struct schedule *schedule, const struct job *job)
+{
+    size_t count = 0;
+    if (job->spec.is_per_node && !job->problem)
+        return fleet_may_sleep(schedule->fleet, &schedule->self->id);
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));
+         count++)
+        if (!fleet_may_sleep(schedule->fleet, &node->id))
+            return false;
+    return count > 0;
+}
+
+// --- problems ---
+
+// Finds a job that this one depends on by name and that does not exist.
+static bool find_missing_upstream(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    const struct definition *definition =
+        job->spec.has_dependencies ? jobs_definition(schedule->jobs, job) : NULL;
+    for (size_t i = 0; definition && job->spec.expect_within_ms != DEFINITION_EXPECT_MS_NONE &&
+                       i < definition->trigger_count;
+         i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
+            const struct job *upstream = jobs_find(schedule->jobs, trigger->jobs[k]);
+            if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?["))
+                continue;
+            *ret = reason_make(REASON_UPSTREAM_MISSING, trigger->jobs[k]);
+            return true;
+        }
+    }
+    return false;
+}
+
+// Finds the reason why the job cannot run, or a warning about one of its triggers. A missing network path is
+// left to the caller, because it need not affect the job.
+static bool find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    const struct definition *definition = job->spec.is_denied ? jobs_definition(schedule->jobs, job) : NULL;
+    const char *need = definition ? features_find_missing(&schedule->self->features, definition) : NULL;
+    const char *problem = jobs_diagnostic(schedule->jobs, job);
+    if (need && job->ownership.role == OWNER_STATE_OWNER) { // name this node, since others show the text too
+        const char *node = fleet_node_name(schedule->fleet, &schedule->self->id);
+        *ret = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
+        return true;
+    }
+    if (!problem || problem == job->path_warning)
+        return !job->spec.is_paused && find_missing_upstream(schedule, job, ret);
+    reason_append(ret, problem);
+    return true;
+}
+
+// Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of
+// a blocked run is not awaited, because it is written only when the catch-up window ends, up to a day later.
+static int64_t affected_ms(const struct schedule *schedule, const struct job *job,
+                           const struct health_summary *summary)
+{
+    int64_t first_ms = 0, due_ms;
+    if (summary->bad_ms > summary->good_ms)
+        return summary->bad_ms;
+    if (!job->suspension || job->spec.has_event_trigger)
+        return job->health.problem_ms;
+    for (size_t i = 0; suspension_may_settle(schedule, job) && i < job->trigger_count; i++) {
+        const struct trigger_state *state = &job->triggers[i];
+        if (state->compiled &&
+            due_next(state->compiled, MAX_OF(state->cursor.decided_ms, summary->good_ms), &due_ms) &&
+            due_ms <= schedule->self->wall_ms && (!first_ms || due_ms < first_ms))
+            first_ms = due_ms;
+    }
+    return first_ms;
+}
+
+// --- runs ---
+
+// Returns the start time of the job's earliest pending retry, or 0 if there is none.
+static int64_t next_retry_ms(const struct schedule *schedule, const struct job *job)
+{
+    int64_t first_ms = 0;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        struct retry retry;
+        if (ledger_status_is(due->status, LEDGER_IS_FAILURE) &&
+            retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
+            (!first_ms || retry.start_ms < first_ms))
+            first_ms = retry.start_ms;
+    }
+    return first_ms;
+}
+
+static struct health_summary summarize(const struct schedule *schedule, const struct job *job)
+{
+    const struct job_outcomes *outcomes = &job->outcomes;
+    const bool is_outage = outcomes->outage.due_ms > outcomes->failure.due_ms && !may_sleep(schedule, job);
+    const struct job_last *bad = is_outage ? &outcomes->outage : &outcomes->failure;
+    return (struct health_summary){.state = HEALTH_OK,
+                                   .bad_ms = bad->due_ms,
+                                   .status = (uint8_t)bad->status,
+                                   .is_outage = is_outage,
+                                   .good_ms = outcomes->good_ms,
+                                   .since_ms = outcomes->served_ms,
+                                   .last_ms = outcomes->last.due_ms,
+                                   .last_status = (uint8_t)outcomes->last.status};
+}
+
+// Decides by the job's runs alone: failed, overdue, retrying or ok.
+static void check_runs(const struct schedule *schedule, const struct job *job,
+                       const struct overdue_view *view, struct health_check *ret)
+{
+    struct health_summary *summary = &ret->summary;
+    struct overdue overdue;
+    if (view->is_owner)
+        summary->retry_ms = next_retry_ms(schedule, job);
+    if (summary->retry_ms)
+        summary->state = HEALTH_RETRYING;
+    if (overdue_find(schedule, job, view, &overdue)) {
+        summary->state = HEALTH_OVERDUE;
+        summary->since_ms = overdue.since_ms;
+        summary->is_outage = false;
+        ret->problem = overdue.reason;
+    }
+    if (summary->bad_ms <= summary->good_ms || summary->bad_ms < view->since_ms)
+        return;
+    summary->state = HEALTH_FAILED;
+    summary->since_ms = summary->bad_ms;
+    if (!ledger_status_is(summary->last_status,
+                          LEDGER_IS_PROBLEM)) { // a later skip must not hide the failure
+        summary->last_ms = summary->bad_ms;
+        summary->last_status = summary->status;
+    }
+}
+
+// --- the decision ---
+
+// Returns the time since which this node would have received all of the job's records if it is a replica: the
+// last change of the membership or of the definition. A node that did not take part in a takeover is no
+// replica.
+static int64_t witness_since_ms(const struct schedule *schedule, const struct job *job)
+{
+    const struct self *self = schedule->self;
+    const struct health *health = &schedule->sources->health;
+    if (job->spec.is_per_node || !job->ownership.promised.number ||
+        !hash_equal(&health->view, &schedule->jobs->owners.fingerprint))
+        return INT64_MAX;
+    return MAX_OF(self->wall_ms - (int64_t)(self->now_ms - health->view_ms),
+                  stamp_wall_ms(job->row->active->stamp));
+}
+
+// Checks the runs of a job that another node owns. Ranking the nodes is expensive, so the function asks
+// whether this node is a replica only if it has found trouble.
+static void check_as_witness(const struct schedule *schedule, const struct job *job,
+                             enum health_audience audience, struct health_check *ret)
+{
+    struct overdue_view view = {.since_ms = witness_since_ms(schedule, job)};
+    const struct health_summary before = ret->summary;
+    check_runs(schedule, job, &view, ret);
+    if (health_is_bad(ret->summary.state) && view.since_ms != INT64_MAX &&
+        !owner_is_replica(schedule->jobs, job)) {
+        view.since_ms = INT64_MAX;
+        *ret = (struct health_check){.summary = before};
+        check_runs(schedule, job, &view, ret);
+    }
+    if (audience == HEALTH_FOR_METRICS && before.bad_ms > before.good_ms) {
+        ret->summary.state = HEALTH_FAILED;
+        ret->summary.since_ms = before.bad_ms;
+    }
+    if (!health_is_bad(ret->summary.state))
+        ret->summary.state = HEALTH_UNKNOWN;
+}
+
+void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
+                      struct health_check *ret)
+{
+    struct health_summary *summary = &ret->summary;
+    const bool is_owner = health_is_responsible(job);
+    *summary = summarize(schedule, job);
+    ret->problem.packed[0] = '\0';
+    if (job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job)) {
+        summary->state = HEALTH_ASLEEP;
+        return;
+    }
+    if ((is_owner || audience == HEALTH_FOR_CLIENT) && find_problem(schedule, job, &ret->problem)) {
+        const bool has_failed = job->outcomes.failure.due_ms > summary->good_ms;
+        summary->state = HEALTH_PROBLEM;
+        summary->since_ms = affected_ms(schedule, job, summary);
+        summary->is_outage = !has_failed && (outcomes_is_outage(ret->problem.packed) ||
+                                             reason_code(ret->problem.packed) == REASON_EARLIER_RUNS_UNKNOWN);
+        return;
+    }
+    if (job->spec.is_paused)
+        summary->state = HEALTH_PAUSED;
+    else if (is_owner)
+        check_runs(schedule, job, &(struct overdue_view){.is_owner = true}, ret);
+    else
+        check_as_witness(schedule, job, audience, ret);
+    if (!job->path_warning || job->spec.is_paused)
+        return;
+    ret->problem.packed[0] = '\0';
+    reason_append(&ret->problem, job->path_warning);
+    if (!health_is_bad(summary->state)) {
+        summary->state = HEALTH_PROBLEM;
+        summary->since_ms = job->health.problem_ms;
+        summary->is_outage = false;
+    }
+}
+
+struct message_health health_check_message(const struct job *job, const struct health_summary *summary)
+{
+    struct message_health message = {.incarnation = job->incarnation, .summary = *summary, .problem = ""};
+    int64_t *const times_ms[] = {&message.summary.bad_ms, &message.summary.good_ms, &message.summary.since_ms,
+                                 &message.summary.last_ms, &message.summary.retry_ms};
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++) // peers reject a message with a time out of range
+        *times_ms[i] = MIN_OF(MAX_OF(*times_ms[i], 0), LIMIT_WALL_MS_MAX);
+    if (!message.summary.bad_ms)
+        message.summary.status = LEDGER_OPEN;
+    snprintf(message.job, sizeof message.job, "%s", job->name);
+    return message;
+}

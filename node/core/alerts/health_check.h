@@ -1,0 +1,40 @@
+// health_check.h - decides whether a job is healthy. Status, listings, metrics and alerts all use this
+// result.
+//
+// A job is unhealthy if it cannot run, if its last run failed, or if it is overdue (alerts/overdue.h). The
+// owner reports on the job, and so do its replicas and a node on which one of its runs is stuck, because a
+// hung or lying owner would be silent. The receiver combines the reports with health_merge().
+#ifndef NODE_CORE_ALERTS_HEALTH_CHECK_H
+#define NODE_CORE_ALERTS_HEALTH_CHECK_H
+
+#include "proto/peer/message.h"
+#include "proto/reason/reason.h"
+#include "proto/record/health_summary.h"
+
+struct job;
+struct schedule;
+
+enum health_audience {
+    // A client of this node. The result includes problems that only this node has with the job.
+    HEALTH_FOR_CLIENT,
+    // A peer. Unless this node owns the job, the state is unknown or is trouble that this node has witnessed.
+    HEALTH_FOR_PEER,
+    // Metrics. Like HEALTH_FOR_PEER, but a replica also reports old failures, for the case that the owner is
+    // offline. The owner's report refutes them otherwise.
+    HEALTH_FOR_METRICS,
+};
+
+struct health_check {
+    struct health_summary summary;
+    struct reason problem; // why the job cannot run or is overdue; empty if neither
+};
+
+// Computes the health of a job that is not deleted.
+void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
+                      struct health_check *ret);
+// Returns the summary as a message about the job, without a problem text.
+struct message_health health_check_message(const struct job *job, const struct health_summary *summary);
+// Returns true if this node owns the job, or writes its skip records because no node can own it.
+bool health_is_responsible(const struct job *job);
+
+#endif

@@ -1,0 +1,258 @@
+#include "node/core/alerts/overdue.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/groups/held_permits.h"
+#include "node/core/job/blackout_state.h"
+#include "node/core/job/fixed_delay.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/ledger/retry_backoff.h"
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+enum { BLACKOUT_COUNT_MAX = 16 }; // blackouts passed over when searching for a due time
+
+struct search {
+    const struct schedule *schedule;
+    const struct job *job;
+    const struct overdue_view *view;
+    int64_t wall_ms;
+    int64_t grace_ms; // 0 until grace_ms() has computed it
+    struct overdue found;
+};
+
+// --- the grace ---
+
+static int64_t default_grace_ms(const struct search *search)
+{
+    const struct job *job = search->job;
+    const struct definition *definition = jobs_definition(search->schedule->jobs, job);
+    int64_t period_ms = OVERDUE_GRACE_MS_MAX;
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        const struct trigger_state *state = &job->triggers[i];
+        const int64_t own_ms =
+            state->compiled ? due_period_ms(state->compiled, search->wall_ms) : state->end_period_ms;
+        if (own_ms > 0 && definition->triggers[i].kind != DEFINITION_AT)
+            period_ms = MIN_OF(period_ms, own_ms);
+    }
+    const uint64_t duration_ms = MAX_OF(definition->length_ms, (uint64_t)job->outcomes.estimate.mean_ms);
+    return MAX_OF(period_ms, (int64_t)OVERDUE_GRACE_MS_MIN) +
+           (int64_t)(definition->wait_limit_ms + OVERDUE_DURATION_COUNT * duration_ms);
+}
+
+static int64_t grace_ms(struct search *search)
+{
+    if (!search->grace_ms)
+        search->grace_ms = search->job->spec.expect_within_ms ? (int64_t)search->job->spec.expect_within_ms
+                                                              : default_grace_ms(search);
+    return search->grace_ms;
+}
+
+// Returns true if the grace has passed since `since_ms`. Most calls return without decoding the definition.
+static bool is_late(struct search *search, int64_t since_ms)
+{
+    const int64_t age_ms = search->wall_ms - since_ms;
+    return (search->job->spec.expect_within_ms || age_ms > OVERDUE_GRACE_MS_MIN) && age_ms > grace_ms(search);
+}
+
+// Like is_late(), for evidence from records, which a replica receives late and perhaps not from the
+// beginning.
+static bool is_late_by_records(struct search *search, int64_t since_ms)
+{
+    return since_ms >= search->view->since_ms &&
+           is_late(search, since_ms + (search->view->is_owner ? 0 : OVERDUE_REPLICA_MS));
+}
+
+// Returns how long a run may execute on top of the grace. A run that starts at boot and has no time limit is
+// taken for a server.
+static int64_t allowance_ms(const struct search *search, const struct attempts_key *key)
+{
+    if (search->job->spec.expect_within_ms)
+        return 0;
+    const struct definition *definition = jobs_definition(search->schedule->jobs, search->job);
+    const bool is_of_boot = key->trigger < definition->trigger_count &&
+                            definition->triggers[key->trigger].kind == DEFINITION_BOOT;
+    if (!definition->time_limit_ms ||
+        (definition->time_limit_ms == DEFINITION_TIME_LIMIT_MS_NONE && !is_of_boot))
+        return DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    return (int64_t)definition->time_limit_ms;
+}
+
+static void add(struct search *search, int64_t since_ms, const char *cause)
+{
+    if (!search->found.since_ms || since_ms < search->found.since_ms)
+        search->found =
+            (struct overdue){MAX_OF(since_ms, 1), reason_make(REASON_OVERDUE, since_ms / 1000 * 1000, cause)};
+}
+
+// Returns the time from which a run that has not started is owed.
+static int64_t owed_ms(const struct search *search, int64_t since_ms)
+{
+    return MAX_OF(since_ms, search->job->outcomes.progress_ms);
+}
+
+// --- runs on this node ---
+
+static struct reason explain_wait(const struct jobs_pending *pending)
+{
+    if (pending->entry && pending->entry->is_gated)
+        return reason_make(REASON_OVERDUE_GROUP, permits_group_name(permits_of(pending->entry)));
+    if (pending->entry)
+        return reason_make(REASON_OVERDUE_QUEUED);
+    return reason_make(pending->is_held                 ? REASON_OVERDUE_CONDITIONS
+                       : pending->cause == FRAME_QUEUED ? REASON_OVERDUE_PREVIOUS_RUN
+                                                        : REASON_OVERDUE_UNFINISHED);
+}
+
+static void find_waiting(struct search *search)
+{
+    const struct job_pending_list *list = &search->job->pending;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct jobs_pending *pending = &list->items[i];
+        const int64_t since_ms = pending->is_held ? pending->ready_ms : pending->start_ms;
+        if (is_late(search, owed_ms(search, since_ms)))
+            add(search, since_ms, explain_wait(pending).packed);
+    }
+}
+
+// Finds runs that are frozen or hang. An operator's grace includes the time that a run has waited.
+static void find_running(struct search *search)
+{
+    const struct runs *runs = search->schedule->runs;
+    const struct job *job = search->job;
+    const uint64_t now_ms = search->schedule->self->now_ms;
+    for (size_t i = 0; job->run_count && i < runs->count; i++) {
+        const struct run *run = runs->items[i];
+        if (!run->entry || !run->started_ms || run->incarnation != job->incarnation ||
+            strcmp(run->job, job->name) != 0)
+            continue;
+        const int64_t frozen_ms = (int64_t)queue_entry_spent_ms(run->entry, QUEUE_FROZEN, now_ms);
+        const int64_t since_ms =
+            run->started_ms - (job->spec.expect_within_ms ? (int64_t)run->entry->waited_ms : 0);
+        if (is_late(search, search->wall_ms - frozen_ms))
+            add(search, since_ms, REASON_CONST(OVERDUE_FROZEN));
+        else if (is_late(search, since_ms) && is_late(search, since_ms + allowance_ms(search, &run->key)))
+            add(search, since_ms,
+                run->is_frozen ? REASON_CONST(OVERDUE_FROZEN) : REASON_CONST(OVERDUE_RUNNING));
+    }
+}
+
+// --- records ---
+
+// Returns the end of the blackout that covers `at_ms`, or 0 if there is none.
+static int64_t blackout_until_ms(const struct trigger_state *state, int64_t at_ms)
+{
+    return state->compiled ? blackout_end_ms(state->compiled, at_ms) : blackout_event_end_ms(state, at_ms);
+}
+
+// Finds a skipped run for which no later run has made up. If a blackout prevented that, the grace starts
+// again at its end.
+static void find_skipped(struct search *search)
+{
+    const struct job *job = search->job;
+    const struct job_skips *skips = &job->outcomes.skips;
+    const int64_t since_ms = owed_ms(search, skips->first_ms);
+    if (!skips->first_ms || !is_late_by_records(search, since_ms) || skips->last_ms < jobs_resumed_ms(job))
+        return;
+    const int64_t end_ms =
+        job->trigger_count ? blackout_until_ms(job->triggers, since_ms + grace_ms(search)) : 0;
+    if (is_late(search, MAX_OF(end_ms, jobs_resumed_ms(job))))
+        add(search, skips->first_ms, reason_make(REASON_OVERDUE_SKIPPED, skips->reason).packed);
+}
+
+// Returns true if this node queues or executes the attempt, and so knows more about it than the records show.
+static bool is_local(const struct search *search, const struct attempts_row *due, const struct attempt *open)
+{
+    return schedule_is_waiting(search->job, &due->key) ||
+           (open && runs_has(search->schedule->runs, &open->run));
+}
+
+// Finds claimed runs and pending retries that have no result. They may be executing on another node.
+static void find_unfinished(struct search *search)
+{
+    const struct job *job = search->job;
+    const struct jobs *jobs = search->schedule->jobs;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->status == LEDGER_OK || due->skip != LEDGER_OPEN ||
+            !is_late(search, owed_ms(search, due->settled_ms)))
+            continue;
+        struct retry retry = {.open = attempts_open_attempt(due)};
+        if (due->status == LEDGER_OPEN ? !retry.open : !retry_find(jobs_definition(jobs, job), due, &retry))
+            continue;
+        const int64_t claimed_ms = retry.open ? retry.open->claimed_ms : 0;
+        if (is_local(search, due, retry.open) || !is_late(search, claimed_ms))
+            continue;
+        const int64_t since_ms =
+            retry.start_ms ? retry.start_ms : start_time_ms(jobs, job, &due->key, claimed_ms);
+        if (since_ms >= search->view->since_ms &&
+            is_late_by_records(search, owed_ms(search, since_ms) +
+                                           (retry.open ? allowance_ms(search, &due->key) : 0)))
+            add(search, since_ms, REASON_CONST(OVERDUE_UNFINISHED));
+    }
+}
+
+// Finds the trigger's first due time after `after_ms` that has no record and is not in a blackout.
+static bool find_due(const struct search *search, const struct trigger_state *state, int64_t after_ms,
+                     int64_t *ret_due_ms)
+{
+    if (fixed_delay_is(state)) {
+        const bool is_due = fixed_delay_due_ms(search->schedule->jobs, search->job, state, ret_due_ms);
+        return is_due && *ret_due_ms > after_ms && !blackout_until_ms(state, *ret_due_ms);
+    }
+    after_ms = MAX_OF(after_ms, state->cursor.decided_ms);
+    for (int i = 0;
+         state->compiled && i < BLACKOUT_COUNT_MAX && due_next(state->compiled, after_ms, ret_due_ms); i++) {
+        if (!(after_ms = blackout_until_ms(state, *ret_due_ms)))
+            return true;
+        after_ms--;
+    }
+    return false;
+}
+
+// Finds a due time that passed while this node was up and for which no node has written anything. A replica's
+// cursor stops at a gap in its records, so due times before the latest outcome or claim are ignored.
+static void find_unclaimed(struct search *search, int64_t up_since_ms)
+{
+    const struct job *job = search->job;
+    const struct attempt_table *table = &job->attempts;
+    int64_t after_ms =
+        MAX_OF(MAX_OF(up_since_ms, search->view->since_ms), owed_ms(search, job->outcomes.last.due_ms));
+    after_ms = MAX_OF(after_ms, table->count ? table->items[table->count - 1].key.due_ms : 0);
+    if (!is_late(search, after_ms))
+        return;
+    after_ms = MAX_OF(after_ms, jobs_resumed_ms(job));
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        int64_t due_ms = 0;
+        if (find_due(search, &job->triggers[i], after_ms, &due_ms) && is_late_by_records(search, due_ms))
+            add(search, due_ms, REASON_CONST(OVERDUE_UNCLAIMED));
+    }
+}
+
+bool overdue_find(const struct schedule *schedule, const struct job *job, const struct overdue_view *view,
+                  struct overdue *ret)
+{
+    const struct self *self = schedule->self;
+    const uint64_t up_ms = self->now_ms - schedule->fleet->returned_ms,
+                   expect_ms = job->spec.expect_within_ms;
+    struct search search = {.schedule = schedule, .job = job, .view = view, .wall_ms = self->wall_ms};
+    if (expect_ms == DEFINITION_EXPECT_MS_NONE || job->suspension || !self->is_ready ||
+        (job->spec.needs_clock && !clock_is_trusted(self)) ||
+        up_ms < MIN_OF(expect_ms ? expect_ms : UINT64_MAX, (uint64_t)OVERDUE_SETTLE_MS))
+        return false;
+    find_running(&search);
+    find_waiting(&search);
+    if (view->since_ms != INT64_MAX && !search.found.since_ms) {
+        find_skipped(&search);
+        find_unfinished(&search);
+        find_unclaimed(&search, self->wall_ms - (int64_t)up_ms);
+    }
+    if (search.found.since_ms)
+        *ret = search.found;
+    return search.found.since_ms != 0;
+}

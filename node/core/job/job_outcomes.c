@@ -1,0 +1,170 @@
+#include "node/core/job/job_outcomes.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/reason/reason.h"
+
+#include <stdlib.h>
+
+enum {
+    AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
+    OLD_MS = 60 * 1000,   // a record that arrives this long after it was written is part of older history
+};
+
+void outcomes_reset(struct job *job)
+{
+    free(job->outcomes.skips.reason);
+    job->outcomes = (struct job_outcomes){0};
+}
+
+bool outcomes_is_outage(const char *reason)
+{
+    switch (reason_code(reason)) {
+    case REASON_NO_ELIGIBLE_NODE:
+        return reason_find(reason, REASON_NODE_OFFLINE) || reason_find(reason, REASON_NODE_NOT_SEEN);
+    case REASON_CLAIM_ABANDONED:
+    case REASON_MACHINE_SUSPENDED:
+    case REASON_SUSPENDED_TOO_LONG:
+        return true;
+    default:
+        return reason_class(reason) == REASON_CLASS_NO_NODE;
+    }
+}
+
+void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    jobs_update_last(&outcomes->last, status, due_ms);
+    if (status == LEDGER_OK)
+        outcomes->good_ms = MAX_OF(outcomes->good_ms, due_ms);
+    if (!ledger_status_is(status, LEDGER_IS_PROBLEM))
+        return;
+    const bool is_outage = ledger_status_is(status, LEDGER_IS_NOT_RUN) && outcomes_is_outage(reason);
+    struct job_last *bad = is_outage ? &outcomes->outage : &outcomes->failure;
+    const bool stays_blocked =
+        status == LEDGER_BLOCKED && bad->status == status && bad->due_ms > outcomes->good_ms;
+    if (!stays_blocked && (due_ms > bad->due_ms || (due_ms == bad->due_ms && status > bad->status)))
+        *bad = (struct job_last){due_ms, status};
+}
+
+// --- skipped runs ---
+
+// Notes that the job ran or was paused at `at_ms`, which makes up for the runs that were skipped before.
+static void serve(struct job_outcomes *outcomes, int64_t at_ms)
+{
+    struct job_skips *skips = &outcomes->skips;
+    outcomes->served_ms = MAX_OF(outcomes->served_ms, at_ms);
+    if (skips->first_ms > at_ms)
+        return;
+    skips->first_ms = skips->last_ms;
+    if (skips->last_ms > at_ms)
+        return;
+    free(skips->reason);
+    *skips = (struct job_skips){0};
+}
+
+// Returns true if an operator or the job's definition asked for the run to be skipped. Any other reason,
+// including one that this version does not know, makes the job overdue.
+static bool is_intended(const char *reason)
+{
+    switch (reason_code(reason)) {
+    case REASON_DRAINED:
+    case REASON_BEFORE_NOT_BEFORE:
+    case REASON_AFTER_NOT_AFTER:
+    case REASON_EVENT_THROTTLED:
+    case REASON_ZONE_RULES_CHANGED:
+    case REASON_SCHEDULE_CHANGED_AFTER_CLAIM:
+    case REASON_SCHEDULE_CHANGED_BEFORE_START:
+    case REASON_DELETED_BEFORE_START:
+    case REASON_JOB_DELETED:
+        return true;
+    default:
+        return reason_class(reason) == REASON_CLASS_BLACKOUT;
+    }
+}
+
+static void add_skipped(struct job_outcomes *outcomes, int64_t first_ms, int64_t last_ms, const char *reason)
+{
+    struct job_skips *skips = &outcomes->skips;
+    if (reason_class(reason) == REASON_CLASS_PAUSED || reason_class(reason) == REASON_CLASS_SELF_PAUSED)
+        serve(outcomes, last_ms);
+    if (last_ms <= outcomes->served_ms || is_intended(reason))
+        return;
+    first_ms = MAX_OF(first_ms, outcomes->served_ms + 1);
+    skips->first_ms = skips->first_ms ? MIN_OF(skips->first_ms, first_ms) : first_ms;
+    if (last_ms <= skips->last_ms)
+        return;
+    skips->last_ms = last_ms;
+    free(skips->reason);
+    skips->reason = base_copy_text(reason);
+}
+
+// --- records ---
+
+// Returns true if the record is about a whole run of the job, or about this node's run of a per-node job.
+static bool is_of_run(const struct jobs *jobs, const struct job *job, const struct ledger_occurrence *of)
+{
+    const struct node_id target = jobs_target(jobs, job);
+    return node_id_is_zero(&of->target) || node_id_equal(&of->target, &target);
+}
+
+static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,
+                        int64_t written_ms)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    if (ledger_status_is(status, LEDGER_IS_PROBLEM) && written_ms < jobs->self->wall_ms - OLD_MS &&
+        due_ms > MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms))
+        outcomes->old_failure_ms = jobs->self->now_ms;
+}
+
+void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    const uint32_t last = result->count - 1;
+    const int64_t ended_ms = MIN_OF(ledger_result_ended_ms(result, last), jobs->self->wall_ms + AHEAD_MS);
+    const int64_t due_ms = hash_is_zero(&result->occurrence.cause) ? ledger_result_due_ms(result, last)
+                           : result->started_ms                    ? result->started_ms
+                                                                   : result->ended_ms;
+    const bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
+    for (uint32_t i = 0; has_duration && i < result->count; i++) {
+        int64_t end_ms = ledger_result_ended_ms(result, i);
+        int64_t took_ms =
+            end_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
+        estimate_add(&outcomes->estimate, (uint64_t)MAX_OF(took_ms, 0), end_ms);
+    }
+    if (!job->row || (due_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
+        return;
+    if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
+        outcomes->progress_ms = MAX_OF(outcomes->progress_ms, ended_ms);
+    if (!is_of_run(jobs, job, &result->occurrence) ||
+        (result->status != LEDGER_OK && !run_result_is_final(jobs_definition(jobs, job), result)))
+        return;
+    note_if_old(jobs, job, result->status, due_ms, ended_ms);
+    outcomes_add(job, result->status, due_ms, result->reason);
+    if (result->status == LEDGER_SKIPPED)
+        add_skipped(outcomes, ended_ms, ended_ms, result->reason);
+    else if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
+        serve(outcomes, ended_ms);
+}
+
+void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)
+{
+    const bool has_due_time = hash_is_zero(&skip->occurrence.cause);
+    const int64_t first_ms = has_due_time ? skip->occurrence.due_ms : skip->at_ms;
+    const int64_t last_ms = has_due_time ? skip->last_due_ms : skip->at_ms;
+    if (!job->row || !is_of_run(jobs, job, &skip->occurrence) ||
+        (last_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
+        return;
+    const int64_t due_ms = skip->status == LEDGER_BLOCKED ? first_ms : last_ms;
+    note_if_old(jobs, job, skip->status, due_ms, skip->at_ms);
+    outcomes_add(job, skip->status, due_ms, skip->reason);
+    jobs_update_last(&job->outcomes.last, skip->status, last_ms);
+    // A single run may be skipped long after it was due. It is owed from then on, even if other runs ended
+    // meanwhile. Nothing is owed for a manual run.
+    const int64_t skipped_ms =
+        MIN_OF(MAX_OF(last_ms, skip->count == 1 ? skip->at_ms : 0), jobs->self->wall_ms + AHEAD_MS);
+    if (skip->status == LEDGER_SKIPPED && skip->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
+        add_skipped(&job->outcomes, skip->count == 1 ? skipped_ms : first_ms, skipped_ms, skip->reason);
+}

@@ -1,0 +1,23 @@
+// job_outcomes.h - folds a job's results and skip records into the facts from which its health is computed.
+//
+// A failure is an outcome of failed, timed out, lost, denied, missed or blocked with no retry to follow.
+// Outcomes are ordered by due time (or start time if there is none), so their order of arrival does not
+// matter, and adding a record twice is harmless. A job that stays blocked keeps its first failure time.
+#ifndef NODE_CORE_JOB_JOB_OUTCOMES_H
+#define NODE_CORE_JOB_JOB_OUTCOMES_H
+
+#include "proto/record/ledger_records.h"
+
+struct job;
+struct jobs;
+
+void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result);
+void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);
+// Adds the final outcome of the run that was due at `due_ms`. `reason` is packed (proto/reason/reason.h).
+void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason);
+// Forgets all outcomes. Called when a job is deleted and created again under the same name.
+void outcomes_reset(struct job *job);
+// Returns true if the reason says that a run did not happen because a node was offline or suspended.
+bool outcomes_is_outage(const char *reason);
+
+#endif

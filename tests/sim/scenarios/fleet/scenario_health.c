@@ -1,0 +1,416 @@
+// scenario_health.c - overdue jobs, pending retries and sleeping nodes, as every view and every node reports
+// them, and the alerts that they cause.
+#include "node/core/alerts/alert_policy.h"
+#include "node/core/core_state.h"
+#include "proto/record/authority_records.h"
+#include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_fleet.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const struct definition_trigger OF_ALL = {
+    .kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL, .delay_ms = MINUTES(10)};
+static const struct sim_job PHONE = {.name = "phone", .waits = &OF_ALL, .work = {"for=400"}, .node = "n1"};
+static const struct resources_item ONE_SLOT = {RESOURCES_SLOTS, 1};
+
+// Starts a fleet with a channel on n1. Every other node has one slot.
+static struct sim *begin(size_t node_count, const char *discipline)
+{
+    struct sim *sim = sim_new(7, node_count, scenario_time("2026-09-22 10:00:00"));
+    for (size_t i = 0; i < node_count; i++) {
+        if (i)
+            sim->nodes[i]->capacity = (struct resources){&ONE_SLOT, 1};
+        sim->nodes[i]->discipline = discipline;
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(20));
+    scenario_define(sim->nodes[0], &PHONE);
+    return sim;
+}
+
+static void define_once(struct sim *sim, uint64_t in_s, struct sim_job job)
+{
+    job.at_ms = sim_wall_ms(sim) / 1000 * 1000 + (int64_t)SECONDS(in_s);
+    scenario_define(sim->nodes[0], &job);
+}
+
+// --- what the fleet reports ---
+
+struct views {
+    char job[NAME_JOB_SIZE];
+    size_t problem_count;      // in `status`, about anything
+    bool is_named, is_failing; // by `status`, and by the metrics
+    enum health_state health;  // in `jobs`, like the next two
+    int64_t retry_ms;
+    struct reason problem;
+};
+
+static void collect(const struct control_reply *reply, void *context)
+{
+    struct views *views = context;
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++) {
+        views->problem_count++;
+        views->is_named |= strcmp(reply->is.status.findings[i].subject, views->job) == 0;
+    }
+    if (reply->kind == CONTROL_REPLY_HEALTH && strcmp(reply->is.health.job, views->job) == 0)
+        views->is_failing = reply->is.health.failing > 0;
+    if (reply->kind == CONTROL_REPLY_JOB && strcmp(reply->is.job.job, views->job) == 0) {
+        views->health = reply->is.job.health;
+        views->retry_ms = reply->is.job.retry_ms;
+        reason_append(&views->problem, reply->is.job.problem);
+    }
+}
+
+static struct views ask(struct sim_node *node, const char *name, enum control_request_kind kind)
+{
+    struct views views = {0};
+    snprintf(views.job, sizeof views.job, "main/%s", name);
+    scenario_request(node, &(struct control_request){.kind = kind, .job = "", .run = ""}, collect, &views);
+    return views;
+}
+
+// Asserts that status, jobs and metrics agree on every node. `cause` must be part of the job's problem.
+static void assert_health(struct sim *sim, const char *name, enum health_state health, enum reason_code cause)
+{
+    for (size_t i = 0; i < sim->node_count; i++) {
+        if (!sim_node_is_up(sim->nodes[i]))
+            continue;
+        const struct views jobs = ask(sim->nodes[i], name, CONTROL_JOBS);
+        assert_int_equal(jobs.health, health);
+        assert_true(cause ? reason_find(jobs.problem.packed, cause) != NULL : !jobs.problem.packed[0]);
+        assert_int_equal(ask(sim->nodes[i], name, CONTROL_STATUS).is_named, health_is_bad(health));
+        assert_int_equal(ask(sim->nodes[i], name, CONTROL_METRICS).is_failing, health_is_bad(health));
+    }
+}
+
+static void assert_quiet(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim_node_is_up(sim->nodes[i]))
+            assert_int_equal(ask(sim->nodes[i], "", CONTROL_STATUS).problem_count, 0);
+}
+
+// Returns all alerts so far, one letter each: F(ailing), S(till), R(ecovered), T(ransient). Alerts about
+// nodes are in lower case.
+static const char *alerts(const struct sim *sim)
+{
+    static char letters[256];
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count && count + 1 < sizeof letters; i++) {
+        struct alert alert;
+        if (strcmp(sim->check->starts[i].job, "main/phone") == 0 &&
+            alert_decode(&sim->check->starts[i].cause, &alert))
+            letters[count++] = (alert.status ? " FSRT" : " fsrt")[alert.kind];
+    }
+    letters[count] = 0;
+    return letters;
+}
+
+// --- overdue jobs ---
+
+static void job_behind_a_held_slot_is_overdue_until_it_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5, NULL);
+    define_once(sim, 3, (struct sim_job){.name = "server", .node = "n2", .work = {"for=900000"}});
+    sim_run(sim, SECONDS(5));
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "backup", .node = "n2", .every_ms = MINUTES(1)});
+    sim_run(sim, MINUTES(10));
+    assert_quiet(sim);
+    sim_run(sim, MINUTES(2));
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_QUEUED);
+    assert_health(sim, "server", HEALTH_OK, 0);
+    assert_string_equal(alerts(sim), "F");
+    sim_run(sim, MINUTES(4));
+    assert_quiet(sim);
+    assert_string_equal(alerts(sim), "FR");
+    scenario_end(sim);
+}
+
+static void hung_run_is_overdue_also_after_a_restart_but_not_while_paused(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "backup", .node = "n2", .every_ms = MINUTES(5), .work = {"for=36000000"}});
+    sim_run(sim, MINUTES(21));
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_BUSY_RUNNING);
+    sim_node_kill_network(sim->nodes[1]);
+    sim_run(sim, MINUTES(1));
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_BUSY_RUNNING);
+    assert_string_equal(alerts(sim), "F");
+    scenario_pause(sim->nodes[0], "backup");
+    sim_run(sim, SECONDS(5));
+    assert_health(sim, "backup", HEALTH_PAUSED, 0);
+    scenario_end(sim);
+}
+
+static void expect_within_sets_the_grace_or_turns_the_check_off(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    struct sim_job job = {
+        .name = "backup", .node = "n2", .work = {"for=36000000"}, .expect_within_ms = MINUTES(1)};
+    job.at_ms = scenario_time("2026-09-22 10:01:00");
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 10:01:55");
+    assert_quiet(sim);
+    scenario_until(sim, "2026-09-22 10:02:08");
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_RUNNING);
+    assert_string_equal(alerts(sim), "F");
+    job.expect_within_ms = DEFINITION_EXPECT_MS_NONE;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(5));
+    assert_quiet(sim);
+    scenario_end(sim);
+}
+
+static void condition_that_never_holds_is_overdue(void **state)
+{
+    (void)state;
+    static const struct conditions_item charged = {.kind = CONDITIONS_BATTERY, .limit_centi = 3000};
+    struct sim *sim = begin(2, NULL);
+    sim->nodes[1]->runner.when_rule = FRAME_RULE_NOT_NOW;
+    sim->nodes[1]->runner.when_reading = "";
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "backup", .node = "n2", .every_ms = MINUTES(1), .when = {&charged, 1}});
+    sim_run(sim, MINUTES(12));
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_SKIPPED);
+    sim->nodes[1]->runner.when_rule = 0;
+    sim_run(sim, MINUTES(2));
+    assert_quiet(sim);
+    assert_string_equal(alerts(sim), "FR");
+    scenario_end(sim);
+}
+
+static void frozen_run_is_overdue(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, "priority");
+    define_once(sim, 3,
+                (struct sim_job){.name = "holder",
+                                 .node = "n2",
+                                 .priority = 10,
+                                 .preemptible = DEFINITION_PREEMPTIBLE_YES,
+                                 .work = {"for=36000000"}});
+    define_once(sim, 9,
+                (struct sim_job){.name = "waiter",
+                                 .node = "n2",
+                                 .priority = 100,
+                                 .preemptible = DEFINITION_PREEMPTIBLE_NO,
+                                 .work = {"for=36000000"}});
+    sim_run(sim, MINUTES(90));
+    assert_health(sim, "holder", HEALTH_OVERDUE, REASON_OVERDUE_FROZEN);
+    scenario_end(sim);
+}
+
+static void job_whose_upstream_was_deleted_is_unhealthy(void **state)
+{
+    (void)state;
+    static const char *const DUMP[] = {"main/dump"};
+    static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = DUMP, .job_count = 1};
+    struct sim *sim = begin(2, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump", .every_ms = HOURS(24)});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "upload", .waits = &AFTER});
+    sim_run(sim, SECONDS(5));
+    assert_quiet(sim);
+    scenario_delete(sim->nodes[0], "dump");
+    sim_run(sim, SECONDS(2));
+    assert_health(sim, "upload", HEALTH_PROBLEM, REASON_UPSTREAM_MISSING);
+    sim_run(sim, MINUTES(11));
+    assert_string_equal(alerts(sim), "F");
+    scenario_end(sim);
+}
+
+// The owner answers every query, but has stopped scheduling the job and believes that nothing is expected.
+static void replicas_report_an_owner_that_does_nothing(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "backup", .node = "n2", .every_ms = MINUTES(1)});
+    scenario_until(sim, "2026-09-22 10:05:30");
+    struct jobs *jobs = &sim->nodes[1]->core->jobs;
+    struct job *job = jobs_find(jobs, "main/backup");
+    job->spec.expect_within_ms = DEFINITION_EXPECT_MS_NONE;
+    cursor_advance(&job->triggers[0].cursor, scenario_time("2026-09-22 11:00:00"));
+    sim_check_disturbed(sim);
+    sim_run(sim, MINUTES(13));
+    assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_UNCLAIMED);
+    assert_string_equal(alerts(sim), "F");
+    sim_free(sim); // the invariants do not hold for such an owner
+}
+
+static void pending_retry_is_shown_and_is_no_failure(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(4, NULL);
+    define_once(
+        sim, 3,
+        (struct sim_job){.name = "pay", .retry_times = 1, .retry_delay_ms = HOURS(2), .work = {"exit=1"}});
+    sim_run(sim, MINUTES(110));
+    assert_health(sim, "pay", HEALTH_RETRYING, 0);
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_in_range(ask(sim->nodes[i], "pay", CONTROL_JOBS).retry_ms - sim_wall_ms(sim), MINUTES(9),
+                        MINUTES(11));
+    assert_string_equal(alerts(sim), "");
+    sim_run(sim, MINUTES(11));
+    assert_health(sim, "pay", HEALTH_FAILED, 0);
+    assert_string_equal(alerts(sim), "F");
+    scenario_end(sim);
+}
+
+static void skipped_run_does_not_hide_a_failure(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, NULL);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "backup", .every_ms = MINUTES(1), .work = {"for=90000", "exit=1"}});
+    scenario_until(sim, "2026-09-22 10:04:15");
+    assert_health(sim, "backup", HEALTH_FAILED, 0);
+    scenario_end(sim);
+}
+
+static void healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts(void **state)
+{
+    (void)state;
+    const struct sim_job jobs[] = {
+        {.name = "often", .every_ms = SECONDS(5)},
+        {.name = "overlaps", .every_ms = MINUTES(1), .work = {"for=150000"}, .node = "n1"},
+        {.name = "dark", .every_ms = MINUTES(2), .blackout_minute = 10, .blackout_ms = MINUTES(30)},
+        {.name = "spaced", .every_ms = MINUTES(3), .from_end = true},
+        {.name = "jittered", .every_ms = HOURS(1), .jitter_ms = MINUTES(50), .expect_within_ms = MINUTES(1)},
+        {.name = "everywhere", .every_ms = MINUTES(5), .spread = DEFINITION_SPREAD_ALL},
+        {.name = "paused", .every_ms = MINUTES(1)}};
+    struct sim *sim = begin(5, NULL);
+    for (size_t i = 0; i < COUNT_OF(jobs); i++)
+        scenario_define(sim->nodes[0], &jobs[i]);
+    for (size_t minute = 0; minute < 130; minute++) {
+        if (minute == 3)
+            (void)scenario_pause(sim->nodes[0], "paused");
+        if (minute == 50)
+            scenario_resume(sim->nodes[0], "paused");
+        if (minute % 25 == 24)
+            sim_node_kill_network(sim->nodes[minute / 25]);
+        sim_run(sim, MINUTES(1));
+        assert_quiet(sim);
+    }
+    assert_string_equal(alerts(sim), "");
+    scenario_end(sim);
+}
+
+// --- offline nodes ---
+
+static void define_pinned(struct sim *sim)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        scenario_define(sim->nodes[0],
+                        &(struct sim_job){.name = names[i],
+                                          .node = i % 4 ? "n2" : NULL,
+                                          .spread = i % 4 ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL,
+                                          .every_ms = MINUTES(1)});
+    scenario_until(sim, "2026-09-22 10:02:30");
+}
+
+static void node_with_many_jobs_causes_one_alert_and_one_on_return(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    define_pinned(sim);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(30));
+    assert_health(sim, "b", HEALTH_PROBLEM, REASON_NODE_OFFLINE);
+    assert_string_equal(alerts(sim), "f");
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(10));
+    assert_quiet(sim);
+    assert_string_equal(alerts(sim), "fr");
+    scenario_end(sim);
+}
+
+static void short_outage_causes_one_alert_for_all_missed_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    define_pinned(sim);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(5));
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(10));
+    assert_string_equal(alerts(sim), "t");
+    scenario_end(sim);
+}
+
+static void ignore(const struct control_reply *reply, void *context)
+{
+    (void)reply;
+    (void)context;
+}
+
+static void allow_sleep(struct sim_node *node)
+{
+    static const struct label labels[] = {{"all", "yes"}, {"may-sleep", "yes"}};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct node_record record = {.node_key = node->identity->signer.key,
+                                 .labels = {labels, COUNT_OF(labels)},
+                                 .weight = 100,
+                                 .serial = 2,
+                                 .authority_number = 1};
+    memcpy(record.name, node->identity->name, sizeof record.name);
+    memset(record.salt, (int)node->index + 1, sizeof record.salt);
+    node_record_encode(&record, &body);
+    (void)envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &envelope);
+    const struct bytes bytes = buffer_view(&envelope);
+    scenario_request(node,
+                     &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
+                     ignore, NULL);
+}
+
+static void node_that_may_sleep_is_reported_only_for_real_failures(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    allow_sleep(sim->nodes[1]);
+    define_pinned(sim);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "hourly",
+                                                     .node = "n2",
+                                                     .every_ms = HOURS(1),
+                                                     .catch_up = DEFINITION_CATCH_UP_NONE,
+                                                     .work = {"exit=1"}});
+    sim_node_sleep(sim->nodes[1]);
+    sim_run(sim, MINUTES(80));
+    assert_health(sim, "hourly", HEALTH_ASLEEP, 0);
+    assert_quiet(sim);
+    sim_node_wake(sim->nodes[1]);
+    sim_run(sim, MINUTES(2));
+    assert_quiet(sim);
+    assert_string_equal(alerts(sim), "");
+    scenario_until(sim, "2026-09-22 12:00:30");
+    assert_health(sim, "hourly", HEALTH_FAILED, 0);
+    assert_string_equal(alerts(sim), "F");
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(job_behind_a_held_slot_is_overdue_until_it_runs),
+        cmocka_unit_test(hung_run_is_overdue_also_after_a_restart_but_not_while_paused),
+        cmocka_unit_test(expect_within_sets_the_grace_or_turns_the_check_off),
+        cmocka_unit_test(condition_that_never_holds_is_overdue),
+        cmocka_unit_test(frozen_run_is_overdue),
+        cmocka_unit_test(job_whose_upstream_was_deleted_is_unhealthy),
+        cmocka_unit_test(replicas_report_an_owner_that_does_nothing),
+        cmocka_unit_test(pending_retry_is_shown_and_is_no_failure),
+        cmocka_unit_test(skipped_run_does_not_hide_a_failure),
+        cmocka_unit_test(healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts),
+        cmocka_unit_test(node_with_many_jobs_causes_one_alert_and_one_on_return),
+        cmocka_unit_test(short_outage_causes_one_alert_for_all_missed_runs),
+        cmocka_unit_test(node_that_may_sleep_is_reported_only_for_real_failures),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
