@@ -60,6 +60,7 @@
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
     ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
     ROW(OVERDUE_PREVIOUS_RUN, OTHER, "a run is waiting for the previous one to end") \
+    ROW(OVERDUE_JOIN, OTHER, "it is waiting for {upstream:job}") \
     ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
     ROW(OVERDUE_RUNNING, OTHER, "a run has not ended") \
     ROW(OVERDUE_UNFINISHED, OTHER, "a run has no result") \

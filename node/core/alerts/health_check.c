@@ -12,12 +12,12 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 
 #include <stdio.h>
-#include <string.h>
 
 bool health_is_responsible(const struct job *job)
 {
@@ -45,21 +45,12 @@ static bool may_sleep(const struct schedule *schedule, const struct job *job)
 // Finds a job that this one depends on by name and that does not exist.
 static bool find_missing_upstream(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    const struct definition *definition =
-        job->spec.has_dependencies ? jobs_definition(schedule->jobs, job) : NULL;
-    for (size_t i = 0; definition && job->spec.expect_within_ms != DEFINITION_EXPECT_MS_NONE &&
-                       i < definition->trigger_count;
-         i++) {
-        const struct definition_trigger *trigger = &definition->triggers[i];
-        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
-            const struct job *upstream = jobs_find(schedule->jobs, trigger->jobs[k]);
-            if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?["))
-                continue;
-            *ret = reason_make(REASON_UPSTREAM_MISSING, trigger->jobs[k]);
-            return true;
-        }
-    }
-    return false;
+    struct joins_wait wait = {0};
+    if (job->spec.expect_within_ms == DEFINITION_EXPECT_MS_NONE ||
+        !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing)
+        return false;
+    *ret = reason_make(REASON_UPSTREAM_MISSING, wait.upstream);
+    return true;
 }
 
 // Finds the reason why the job cannot run, or a warning about one of its triggers. A missing network path is

@@ -10,6 +10,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 
@@ -234,6 +235,28 @@ static void find_unclaimed(struct search *search, int64_t up_since_ms)
     }
 }
 
+// Finds a join that still waits for an upstream job, although that job can no longer be due for it. By
+// default the upstream job gets time to run. Its pause or blackout excuses the join.
+static void find_open_join(struct search *search)
+{
+    struct joins_wait wait = {0};
+    if (!joins_find_wait(search->schedule->sources, search->job, &wait) || wait.is_missing ||
+        wait.due_ms > search->wall_ms)
+        return;
+    const struct job *upstream = jobs_find(search->schedule->jobs, wait.upstream);
+    const struct estimate *usual = &upstream->outcomes.estimate;
+    const int64_t since_ms = MAX_OF(wait.since_ms, wait.due_ms);
+    const int64_t run_ms = usual->ended_ms || wait.has_window
+                               ? OVERDUE_DURATION_COUNT * (int64_t)usual->mean_ms
+                               : DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    if (is_late_by_records(search, since_ms + (search->job->spec.expect_within_ms ? 0 : run_ms)) &&
+        !upstream->spec.is_paused &&
+        MAX_OF(jobs_resumed_ms(upstream), jobs_resumed_ms(search->job)) < wait.since_ms &&
+        search->job->outcomes.served_ms < since_ms &&
+        !(upstream->trigger_count && blackout_until_ms(upstream->triggers, wait.since_ms)))
+        add(search, since_ms, reason_make(REASON_OVERDUE_JOIN, wait.upstream).packed);
+}
+
 bool overdue_find(const struct schedule *schedule, const struct job *job, const struct overdue_view *view,
                   struct overdue *ret)
 {
@@ -250,6 +273,7 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
     if (view->since_ms != INT64_MAX && !search.found.since_ms) {
         find_skipped(&search);
         find_unfinished(&search);
+        find_open_join(&search);
         find_unclaimed(&search, self->wall_ms - (int64_t)up_ms);
     }
     if (search.found.since_ms)

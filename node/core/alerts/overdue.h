@@ -3,7 +3,7 @@
 // A run is overdue once the job's grace has passed since the run could have started, and it is still
 //
 //     unclaimed  no node has claimed or skipped its due time
-//     waiting    for a slot, a group, a condition or the previous run
+//     waiting    for a slot, a group, a condition, the previous run or the other upstream jobs of a join
 //     frozen     by the run queue; only the time spent frozen counts
 //     skipped    for any reason that nobody asked for, and no run has ended since
 //     running    but by default a run may also use up its time limit, or a day if it has none

@@ -225,6 +225,27 @@ static void job_whose_upstream_was_deleted_is_unhealthy(void **state)
     scenario_end(sim);
 }
 
+static void join_whose_other_upstream_never_runs_is_overdue(void **state)
+{
+    (void)state;
+    static const char *const BOTH[] = {"main/often", "main/rare"};
+    static const struct definition_trigger JOIN = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
+    struct sim *sim = begin(3, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "often", .every_ms = MINUTES(1)});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "rare", .every_ms = HOURS(24)});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "report", .waits = &JOIN, .expect_within_ms = MINUTES(5)});
+    sim_run(sim, MINUTES(5));
+    assert_quiet(sim);
+    sim_run(sim, MINUTES(2));
+    assert_health(sim, "report", HEALTH_OVERDUE, REASON_OVERDUE_JOIN);
+    (void)scenario_pause(sim->nodes[0], "rare");
+    sim_run(sim, SECONDS(5));
+    assert_quiet(sim);
+    scenario_end(sim);
+}
+
 // The owner answers every query, but has stopped scheduling the job and believes that nothing is expected.
 static void replicas_report_an_owner_that_does_nothing(void **state)
 {
@@ -404,6 +425,7 @@ int main(void)
         cmocka_unit_test(condition_that_never_holds_is_overdue),
         cmocka_unit_test(frozen_run_is_overdue),
         cmocka_unit_test(job_whose_upstream_was_deleted_is_unhealthy),
+        cmocka_unit_test(join_whose_other_upstream_never_runs_is_overdue),
         cmocka_unit_test(replicas_report_an_owner_that_does_nothing),
         cmocka_unit_test(pending_retry_is_shown_and_is_no_failure),
         cmocka_unit_test(skipped_run_does_not_hide_a_failure),
