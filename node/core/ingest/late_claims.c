@@ -39,13 +39,17 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
 {
     const struct ledger_claim *claim = &row->is.claim;
     int64_t wall_ms = ingest->self->wall_ms;
-    // The owner has the unfinished claims of its current epoch in the table already.
+    // The owner has the unfinished claims of its current epoch in the table already. One that is missing has
+    // ended and was evicted; entering it again would have it run or closed a second time.
+    const bool is_own = job->ownership.role == OWNER_STATE_OWNER &&
+                        ledger_epoch_compare(&claim->epoch, &job->ownership.epoch) == 0;
     if (source == LATE_CLAIMS_DISK)
-        return job->ownership.role == OWNER_STATE_OWNER &&
-               ledger_epoch_compare(&claim->epoch, &job->ownership.epoch) == 0;
+        return is_own;
     if ((source == LATE_CLAIMS_LIVE && claim->at_ms > wall_ms - LATE_CLAIMS_LATE_MS) ||
         has_all_due_times(job, claim))
         return false;
+    if (is_own)
+        return true;
     // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
     int64_t after_ms = hash_is_zero(&claim->occurrence.cause) ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
     if (source == LATE_CLAIMS_LIVE || claim->at_ms > wall_ms - after_ms || row_last_due_ms(row) > wall_ms) {

@@ -300,6 +300,10 @@ static void healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts(void
     (void)state;
     const struct sim_job jobs[] = {
         {.name = "often", .every_ms = SECONDS(5)},
+        {.name = "catches-up",
+         .every_ms = SECONDS(20),
+         .catch_up_within_ms = HOURS(1),
+         .catch_up = DEFINITION_CATCH_UP_ALL},
         {.name = "overlaps", .every_ms = MINUTES(1), .work = {"for=150000"}, .node = "n1"},
         {.name = "dark", .every_ms = MINUTES(2), .blackout_minute = 10, .blackout_ms = MINUTES(30)},
         {.name = "spaced", .every_ms = MINUTES(3), .from_end = true},
