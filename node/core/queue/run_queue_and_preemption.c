@@ -474,11 +474,25 @@ static bool has_slot_left(const struct queue *queue, const struct queue_amounts 
     return count > 0;
 }
 
+// Returns a waiting entry that needs no slot and whose other resources are free, or NULL.
+static struct queue_entry *find_slotless(const struct queue *queue)
+{
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        const struct queue_lane *lane = queue->lanes[i];
+        struct queue_entry *entry = lane->demand.of[QUEUE_SLOTS] ? NULL : tree_find_first(&lane->waiting);
+        if (entry && fits(&queue->free, entry, SHARED) && fits(&queue->free, entry, HELD))
+            return entry;
+    }
+    return NULL;
+}
+
 // Makes the next move that the discipline and the free resources call for.
 static enum queue_move move_in_order(struct queue *queue, uint64_t now_ms, struct queue_entry **ret_entry)
 {
     struct queue_amounts free = queue->free, regular = queue->free;
-    struct queue_entry *entry = NULL;
+    struct queue_entry *entry = find_slotless(queue);
+    if (entry)
+        return try_entry(queue, entry, now_ms, &free, ret_entry);
     if (queue->extra.entry)
         reserve(&regular, queue->extra.entry, SHARED, -1);
     if (regular.of[QUEUE_SLOTS] < 0 || regular.of[QUEUE_CPU] < 0) {

@@ -8,6 +8,7 @@
 // - Resources that an earlier entry is waiting for are reserved, so large demands do not starve; among equal
 //   demands only the first reserves. Entries that need other resources may pass up to QUEUE_PASS_COUNT_MAX
 //   different demands. An entry waiting for memory or a named resource reserves no slot.
+// - A run that demands zero slots, as an alert does, does not wait behind others.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
 // - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a
