@@ -145,6 +145,26 @@ class Channels(fleet_case.FleetCase):
         node.run("notify", "rm", "phone")
         node.run("notify", "test", "phone", status=fleet.NOT_FOUND)
 
+    def test_alerts_need_no_slot_and_can_leave_out_the_log(self):
+        node, web = self.node, self.web
+        node.stop()
+        node.start("--slots", "1")
+        node.run("notify", "add", "phone", f"{web.url}/topic", "--no-logs", "--no-test")
+        node.add("leak", "--every", "30d", "--shell", "echo hunter2; exit 3")
+        node.add("server", "--every", "30d", "--", "sleep", "600")
+        node.add("backup", "--every", "30d", "--expect-within", "1s", "--", "true")
+        node.run("run", "leak", "--wait", status=fleet.FAILED)
+        node.run("run", "server")
+        node.run("run", "backup")
+        fleet.wait_until(lambda: len(web.titles()) == 2, 30, "both alerts arrive")
+        self.assertEqual(sorted(web.titles()), ["backup is overdue", "leak failed on nas: exit 3"])
+        bodies = "".join(request["body"] for request in web.at("/topic"))
+        self.assertIn("waiting for a slot", bodies)
+        self.assertNotIn("hunter2", bodies)
+        for command in (["status"], ["doctor", "backup"]):
+            self.assertIn("overdue since", node.run(*command, status=fleet.FAILED).stdout)
+        self.assertIn("not healthy: overdue since", node.run("why", "backup").stdout)
+
     def test_heartbeat_is_sent(self):
         self.node.run("notify", "add", "alive", f"heartbeat:{self.web.url}/ping", "--every", "1s", "--no-test")
         fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "heartbeats arrive")
