@@ -4,6 +4,7 @@
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
 #include "node/core/alerts/job_health.h"
+#include "node/core/alerts/overdue.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/job_outcomes.h"
@@ -267,6 +268,9 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (!needs_check(schedule, job))
         return;
     health_check_job(schedule, job, HEALTH_FOR_PEER, &check);
+    if (!health_is_responsible(job) && check.summary.state == HEALTH_FAILED &&
+        check.summary.bad_ms > schedule->self->wall_ms - OVERDUE_REPLICA_MS)
+        check.summary.state = HEALTH_UNKNOWN; // leave a new failure to the owner
     note_changes(schedule, job, &check.summary);
     const bool is_recent = check.summary.state != HEALTH_UNKNOWN &&
                            (own->open_ms || check.summary.bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS);
