@@ -153,6 +153,12 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     out->last_due_ms = state.health.summary.last_ms;
     out->last_status = state.health.summary.last_status;
     out->problem = state.health.problem.packed[0] ? state.health.problem.packed : blackout.packed;
+    // Say that the problem is another node's, unless it holds for the job on every node.
+    const enum reason_code code = reason_code(out->problem);
+    const struct reason reported = reason_make(REASON_FINDING_REPORTED, out->problem);
+    if (state.is_reported && state.health.summary.state == HEALTH_PROBLEM && code != REASON_SELF_PAUSED &&
+        code != REASON_JOB_DENIED)
+        out->problem = reported.packed;
     out->health = state.health.summary.state;
     out->retry_ms = state.health.summary.retry_ms;
     out->is_unknown = api_job_is_unknown(api, answer, job);

@@ -107,7 +107,7 @@ static void add_skipped(struct job_outcomes *outcomes, int64_t first_ms, int64_t
 static bool is_of_run(const struct jobs *jobs, const struct job *job, const struct ledger_occurrence *of)
 {
     const struct node_id target = jobs_target(jobs, job);
-    return node_id_is_zero(&of->target) || node_id_equal(&of->target, &target);
+    return node_id_equal(&of->target, &target);
 }
 
 static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,

@@ -251,11 +251,6 @@ int64_t jobs_resumed_ms(const struct job *job)
     return stamp_wall_ms(stamp);
 }
 
-bool jobs_is_failure(const struct job_last *last)
-{
-    return last->due_ms && ledger_status_is(last->status, LEDGER_IS_PROBLEM);
-}
-
 void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms)
 {
     if (due_ms >= last->due_ms)

@@ -417,8 +417,6 @@ bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 int64_t jobs_resumed_ms(const struct job *job);
 // Replaces `last` with the given outcome if that is more recent.
 void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms);
-// Returns true if the outcome is a failure that needs attention. Runs stopped by an operator do not count.
-bool jobs_is_failure(const struct job_last *last);
 
 // Adds a claimed attempt to job->pending, keeping the list sorted. Its start is delayed until its local time
 // has come by this node's zone rules (job/local_due_times.h).

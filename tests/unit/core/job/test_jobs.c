@@ -119,19 +119,19 @@ static void last_outcome_is_that_of_the_latest_due_time(void **state)
 {
     (void)state;
     struct job_last last = {0};
-    assert_false(jobs_is_failure(&last));
+    assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
     jobs_update_last(&last, LEDGER_FAILED, 2000);
     jobs_update_last(&last, LEDGER_OK, 1000); // reported later, but due earlier
-    assert_true(jobs_is_failure(&last));
+    assert_true(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
     jobs_update_last(&last, LEDGER_OK, 2000); // a retry of the failed run
-    assert_false(jobs_is_failure(&last));
+    assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
     static const enum ledger_status deliberate[] = {LEDGER_SKIPPED, LEDGER_CANCELLED};
     for (size_t i = 0; i < COUNT_OF(deliberate); i++) {
         jobs_update_last(&last, deliberate[i], 3000);
-        assert_false(jobs_is_failure(&last));
+        assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
     }
     jobs_update_last(&last, LEDGER_MISSED, 4000);
-    assert_true(jobs_is_failure(&last));
+    assert_true(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
 }
 
 static void history_retention_follows_the_definition(void **state)
