@@ -122,6 +122,8 @@ static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_st
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
     struct job_outcomes *outcomes = &job->outcomes;
+    if (result->is_summary) // each node reports on its own run
+        return;
     const uint32_t last = result->count - 1;
     const int64_t ended_ms = MIN_OF(ledger_result_ended_ms(result, last), jobs->self->wall_ms + AHEAD_MS);
     const int64_t due_ms = hash_is_zero(&result->occurrence.cause) ? ledger_result_due_ms(result, last)
