@@ -8,6 +8,7 @@
 #include "node/core/alerts/overdue.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
@@ -79,6 +80,8 @@ static int64_t affected_ms(const struct schedule *schedule, const struct job *jo
     int64_t first_ms = 0, due_ms;
     if (summary->bad_ms > summary->good_ms)
         return summary->bad_ms;
+    if (job->open && jobs_diagnostic(schedule->jobs, job) == job->open->warning)
+        return 0; // the open runs may well have succeeded
     if (!job->suspension || job->spec.has_event_trigger)
         return job->health.problem_ms;
     for (size_t i = 0; suspension_may_settle(schedule, job) && i < job->trigger_count; i++) {
