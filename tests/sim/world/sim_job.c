@@ -171,6 +171,26 @@ static void name_nodes(const struct sim_job *job, struct definition *definition)
     definition->not_node_count = job->not_node != NULL;
 }
 
+static void shape_trigger(const struct sim_job *job, struct shape *shape)
+{
+    shape->trigger.kind = job->cron ? DEFINITION_CRON : job->every_ms ? DEFINITION_EVERY : DEFINITION_AT;
+    shape->trigger.expression = job->cron;
+    snprintf(shape->blackout_start, sizeof shape->blackout_start, "%llu * * * *",
+             (unsigned long long)job->blackout_minute);
+    shape->blackout =
+        (struct definition_blackout){.expression = shape->blackout_start, .length_ms = job->blackout_ms};
+    shape->trigger.period_ms = job->cron ? 0 : job->every_ms; // with cron, every_ms is only for the oracle
+    shape->trigger.anchor_ms = job->cron ? 0 : job->anchor_ms;
+    shape->trigger.from_end = job->from_end;
+    if (job->waits)
+        shape->trigger = *job->waits;
+    if (job->at_ms) {
+        shape->trigger.instants_ms = &job->at_ms;
+        shape->trigger.instant_count = 1;
+        shape->trigger.expires_ms = job->expires_ms;
+    }
+}
+
 static struct definition definition_of(const struct sim_job *job, struct shape *shape)
 {
     *shape = (struct shape){.argv = {"work"}};
@@ -225,22 +245,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
     name_nodes(job, &definition);
     for (size_t i = 0; i < SIM_JOB_WORD_MAX && job->work[i]; i++)
         shape->argv[definition.argument_count++] = job->work[i];
-    shape->trigger.kind = job->cron ? DEFINITION_CRON : job->every_ms ? DEFINITION_EVERY : DEFINITION_AT;
-    shape->trigger.expression = job->cron;
-    snprintf(shape->blackout_start, sizeof shape->blackout_start, "%llu * * * *",
-             (unsigned long long)job->blackout_minute);
-    shape->blackout =
-        (struct definition_blackout){.expression = shape->blackout_start, .length_ms = job->blackout_ms};
-    shape->trigger.period_ms = job->cron ? 0 : job->every_ms; // with cron, every_ms is only for the oracle
-    shape->trigger.anchor_ms = job->cron ? 0 : job->anchor_ms;
-    shape->trigger.from_end = job->from_end;
-    if (job->waits)
-        shape->trigger = *job->waits;
-    if (job->at_ms) {
-        shape->trigger.instants_ms = &job->at_ms;
-        shape->trigger.instant_count = 1;
-        shape->trigger.expires_ms = job->expires_ms;
-    }
+    shape_trigger(job, shape);
     return definition;
 }
 
