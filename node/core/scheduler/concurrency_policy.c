@@ -6,6 +6,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/rollout_batches.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
@@ -35,11 +36,13 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
+// Returns true if a run that had to wait is in progress here. Tasks always start as queued, and do not count.
 static bool has_delayed_run(const struct schedule *schedule, const struct job *job)
 {
     for (size_t i = 0; i < schedule->runs->count; i++)
         if (schedule->runs->items[i]->start.cause == FRAME_QUEUED &&
-            strcmp(schedule->runs->items[i]->job, job->name) == 0)
+            strcmp(schedule->runs->items[i]->job, job->name) == 0 &&
+            !jobs_is_task(job, &schedule->runs->items[i]->key.target))
             return true;
     return false;
 }
@@ -63,6 +66,8 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->status == LEDGER_OPEN && due->attempt_count && !jobs_is_task(job, &due->key.target) &&
             start_time_is_caught_up(&due->key, due->attempts[0].claimed_ms))
+            return true;
+        if (attempts_find_fanout(due) && rollout_awaits_nodes(due)) // a node that returned runs its task
             return true;
     }
     return false;

@@ -55,13 +55,15 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
 }
 
 // Returns true if an attempt for the due time is running on another node, or was split into tasks that are
-// still in progress. A rolling run that was stopped or waits for offline nodes is not in progress.
+// still in progress. A rolling run that was stopped or waits for offline nodes is not in progress, except
+// while a node that has returned runs its task.
 static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
                                 const struct attempts_row *due)
 {
     const struct attempt *open = attempts_open_attempt(due);
     if (attempts_find_fanout(due))
-        return !rollout_is_idle(due, jobs_resumed_ms(job));
+        return !rollout_is_idle(due, jobs_resumed_ms(job)) ||
+               rollout_of(&job->attempts, jobs_definition(schedule->jobs, job), due).tasks.open_count > 0;
     if (!open || !job->ownership.epoch.number ||
         ledger_epoch_compare(&open->running, &job->ownership.epoch) != 0 ||
         jobs_is_task(job, &due->key.target))
