@@ -64,6 +64,7 @@
     ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
     ROW(OVERDUE_RUNNING, OTHER, "a run has not ended") \
     ROW(OVERDUE_UNFINISHED, OTHER, "a run has no result") \
+    ROW(OVERDUE_NODE_OFFLINE, OTHER, "it has not run on {node}, which is offline") \
     ROW(OVERDUE_UNCLAIMED, OTHER, "no node has started or skipped the run") \
     ROW(OVERDUE_SKIPPED, OTHER, "skipped[: {cause:reason}]") \
     /* Occurrences that may have run on another node */ \

@@ -213,7 +213,10 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
     if (job->spec.is_paused)
         summary->state = HEALTH_PAUSED;
     else if (is_owner)
-        check_runs(schedule, job, &(struct overdue_view){.is_owner = true}, ret);
+        check_runs(
+            schedule, job,
+            &(struct overdue_view){.is_owner = true, .has_offline_tasks = audience != HEALTH_FOR_ALERTS},
+            ret);
     else
         check_as_witness(schedule, job, audience, ret);
     if (!job->path_warning || job->spec.is_paused)

@@ -19,6 +19,9 @@ enum health_audience {
     HEALTH_FOR_CLIENT,
     // A peer. Unless this node owns the job, the state is unknown or is trouble that this node has witnessed.
     HEALTH_FOR_PEER,
+    // Alert channels. Like HEALTH_FOR_PEER, but leaves the tasks of an offline node to the alert about that
+    // node.
+    HEALTH_FOR_ALERTS,
     // Metrics. Like HEALTH_FOR_PEER, but a replica also reports old failures, for the case that the owner is
     // offline. The owner's report refutes them otherwise.
     HEALTH_FOR_METRICS,

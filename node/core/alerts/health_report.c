@@ -267,7 +267,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
         read_disk(schedule, job);
     if (!needs_check(schedule, job))
         return;
-    health_check_job(schedule, job, HEALTH_FOR_PEER, &check);
+    health_check_job(schedule, job, HEALTH_FOR_ALERTS, &check);
     if (!health_is_responsible(job) && check.summary.state == HEALTH_FAILED &&
         check.summary.bad_ms > schedule->self->wall_ms - OVERDUE_REPLICA_MS)
         check.summary.state = HEALTH_UNKNOWN; // leave a new failure to the owner
@@ -330,7 +330,7 @@ static void reply_reports(struct schedule *schedule, const struct node_id *to,
         struct health_check check;
         if (!job || !is_responsible(job) || !can_report(schedule, job))
             continue;
-        health_check_job(schedule, job, HEALTH_FOR_PEER, &check);
+        health_check_job(schedule, job, HEALTH_FOR_ALERTS, &check);
         list->items[count++] = health_check_message(job, &check.summary);
     }
     list->count = count;

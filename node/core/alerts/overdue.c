@@ -1,5 +1,7 @@
 #include "node/core/alerts/overdue.h"
 
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/groups/held_permits.h"
@@ -257,6 +259,28 @@ static void find_open_join(struct search *search)
         add(search, since_ms, reason_make(REASON_OVERDUE_JOIN, wait.upstream).packed);
 }
 
+// Finds a node that cannot report on its own tasks, because it has been offline for longer than the grace. A
+// run that has ended here since then shows that it owes one, unless each node has its own cause.
+static void find_offline_task(struct search *search)
+{
+    const struct fleet *fleet = search->schedule->fleet;
+    const struct jobs *jobs = search->schedule->jobs;
+    const struct job *job = search->job;
+    const struct members *members = gossip_members(fleet->gossip);
+    for (size_t i = 0; job->outcomes.served_ms && i < members->count; i++) {
+        const struct node_id *id = &members->nodes[i]->id;
+        if (fleet_state_of(fleet, id) != FLEET_DEAD || fleet_may_sleep(fleet, id))
+            continue;
+        const int64_t since_ms = search->wall_ms - (int64_t)fleet_silent_ms(fleet, id);
+        if (job->outcomes.served_ms < since_ms || !is_late(search, since_ms) || !jobs_runs_on(jobs, job, id))
+            continue;
+        const struct definition *definition = jobs_definition(jobs, job);
+        if (!due_count_kind(definition, DEFINITION_FILE) && !due_count_kind(definition, DEFINITION_BOOT))
+            add(search, since_ms,
+                reason_make(REASON_OVERDUE_NODE_OFFLINE, fleet_node_name(fleet, id)).packed);
+    }
+}
+
 bool overdue_find(const struct schedule *schedule, const struct job *job, const struct overdue_view *view,
                   struct overdue *ret)
 {
@@ -276,6 +300,8 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
         find_open_join(&search);
         find_unclaimed(&search, self->wall_ms - (int64_t)up_ms);
     }
+    if (view->has_offline_tasks && job->spec.is_per_node && !search.found.since_ms)
+        find_offline_task(&search);
     if (search.found.since_ms)
         *ret = search.found;
     return search.found.since_ms != 0;

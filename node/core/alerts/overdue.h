@@ -32,6 +32,7 @@ enum {
 
 struct overdue_view { // what this node knows about the job
     bool is_owner;
+    bool has_offline_tasks; // also examine the tasks that offline nodes owe to a job on every node
     // Records are complete from this wall time on. With INT64_MAX, only the runs on this node are examined.
     int64_t since_ms;
 };
