@@ -45,6 +45,8 @@ katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
 katydid_test(sim.seed_800469 NICE PROGRAM sim_seeds --seed 800469 --count 1)
 # After a fleet-wide power cut, one node is back within seconds and must not repeat the last run.
 katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
+# One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
+katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)
@@ -61,7 +63,8 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused attempt
             peer_query_fleet recovery_if_claimed recovery_of_due discovery_on_beacon discovery_moved clone_on_record clone_received clone_load
             clock_handle_jump ledger_apply_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
             rollout_of history_duplicate_count
-            permit_table_set_members permits_add permits_list)
+            permit_table_set_members permits_add permits_list
+            overdue_find upstream_choose triggers_on_file definition_lets_finish)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted random/planted.c random/planted_bugs.c)
 target_link_libraries(sim_planted PRIVATE random_runs)

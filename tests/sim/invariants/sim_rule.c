@@ -45,6 +45,16 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_LISTED] = "every duplicate execution is eventually listed",
         [SIM_RULE_FOLLOWED] = "a downstream job follows every upstream success",
         [SIM_RULE_STATUS] = "status is not healthy without an answer from the owners",
+        [SIM_RULE_REPORTED] =
+            "status names a job within the grace if an expected run is missing, late or failed",
+        [SIM_RULE_REQUIRED] = "every run that the documentation promises happens",
+        [SIM_RULE_UNEXPECTED] = "nothing runs that the model does not expect, except listed duplicates",
+        [SIM_RULE_UPSTREAM] = "a downstream job runs once per upstream run, and after it",
+        [SIM_RULE_RETRIES] = "a failed task is retried as often and where its job says",
+        [SIM_RULE_OVERLAP] = "runs of one job overlap only if its busy policy allows it",
+        [SIM_RULE_DEFINITION] = "a run uses one definition, the one in force when it began",
+        [SIM_RULE_HEALTHY] = "status names no job whose runs went well",
+        [SIM_RULE_CLOSED] = "no claim stays open, and runs lists every run with its true outcome",
     };
     return texts[rule];
 }

@@ -47,8 +47,19 @@ enum sim_rule {
     SIM_RULE_LISTED,
     SIM_RULE_FOLLOWED,
     SIM_RULE_STATUS,
+    SIM_RULE_REPORTED, // this and the following: crossing_check.h
+    SIM_RULE_REQUIRED,
+    SIM_RULE_UNEXPECTED,
+    SIM_RULE_UPSTREAM,
+    SIM_RULE_RETRIES,
+    SIM_RULE_OVERLAP,
+    SIM_RULE_DEFINITION,
+    SIM_RULE_HEALTHY,
+    SIM_RULE_CLOSED,
     SIM_RULE_COUNT
 };
+
+enum { SIM_RULE_FIRST_OF_CROSSINGS = SIM_RULE_REPORTED };
 
 const char *sim_rule_text(enum sim_rule rule);
 

@@ -8,6 +8,7 @@
 #include "gossip/members.h"
 #include "gossip/state.h"
 #include "node/calendar/due_times.h"
+#include "node/core/alerts/overdue.h"
 #include "node/core/clock/clock_jump.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core.h"
@@ -28,6 +29,7 @@
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_display_rows.h"
@@ -86,6 +88,10 @@ enum {
     DUPLICATES_ARE_HIDDEN,
     DEAD_NODES_ARE_AWAITED,
     HISTORY_IS_IGNORED,
+    NOTHING_IS_OVERDUE,
+    JOINS_NEVER_FIRE,
+    PAUSES_DROP_FILES,
+    EDITS_APPLY_AT_ONCE,
 };
 
 const struct plant plants[] = {
@@ -148,6 +154,14 @@ const struct plant plants[] = {
                                     .found_by = SIM_RULE_MISSED},
     [HISTORY_IS_IGNORED - 1] = {"ignorant", 6, "a new owner ignores what other nodes have run",
                                 .is_slow = true, .found_by = SIM_RULE_REPEATED},
+    [NOTHING_IS_OVERDUE - 1] = {"content", 5, "a run that hangs is never overdue", .is_slow = false,
+                                .found_by = SIM_RULE_REPORTED},
+    [JOINS_NEVER_FIRE - 1] = {"diamond", 4, "a join by root never fires", .is_slow = false,
+                              .found_by = SIM_RULE_REQUIRED},
+    [PAUSES_DROP_FILES - 1] = {"files", 5, "files that change during a pause are dropped", .is_slow = false,
+                               .found_by = SIM_RULE_REQUIRED},
+    [EDITS_APPLY_AT_ONCE - 1] = {"versions", 1, "an edit changes a run that is in progress", .is_slow = false,
+                                 .found_by = SIM_RULE_DEFINITION},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -577,4 +591,43 @@ WRAP(size_t, history_duplicate_count, const struct history_item *due);
 size_t __wrap_history_duplicate_count(const struct history_item *due)
 {
     return is_planted(DUPLICATES_ARE_HIDDEN) ? 0 : __real_history_duplicate_count(due);
+}
+
+WRAP(bool, overdue_find, const struct schedule *schedule, const struct job *job,
+     const struct overdue_view *view, struct overdue *ret);
+
+bool __wrap_overdue_find(const struct schedule *schedule, const struct job *job,
+                         const struct overdue_view *view, struct overdue *ret)
+{
+    return !is_planted(NOTHING_IS_OVERDUE) && __real_overdue_find(schedule, job, view, ret);
+}
+
+WRAP(size_t, upstream_choose, const struct upstream_trigger *of, const struct upstream_result *results,
+     size_t count, size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
+
+size_t __wrap_upstream_choose(const struct upstream_trigger *of, const struct upstream_result *results,
+                              size_t count, size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX])
+{
+    if (is_planted(JOINS_NEVER_FIRE) && of->trigger->all && !of->trigger->expression)
+        return 0;
+    return __real_upstream_choose(of, results, count, newest, ret_chosen);
+}
+
+WRAP(void, triggers_on_file, struct schedule *schedule, const struct frame *frame);
+
+void __wrap_triggers_on_file(struct schedule *schedule, const struct frame *frame)
+{
+    for (size_t i = 0; is_planted(PAUSES_DROP_FILES) && i < schedule->jobs->count; i++)
+        if (schedule->jobs->items[i]->suspension)
+            schedule_settle_files(schedule, &frame->start.cause_record, true);
+    __real_triggers_on_file(schedule, frame);
+}
+
+WRAP(bool, definition_lets_finish, const struct definition *current, const struct hash *id, int64_t due_ms,
+     int64_t wall_ms);
+
+bool __wrap_definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
+                                   int64_t wall_ms)
+{
+    return !is_planted(EDITS_APPLY_AT_ONCE) && __real_definition_lets_finish(current, id, due_ms, wall_ms);
 }

@@ -12,8 +12,8 @@ struct plant {
     unsigned rule; // number of the rule it breaks in docs/protocol.md
     const char *what;
     bool is_slow; // needs many seeds; skipped by --quick
-    // If not 0, only this rule of a network run counts as finding the bug. This proves that the rule can
-    // fail.
+    // If not 0, only this rule of a network run or a crossing run counts as finding the bug. This proves that
+    // the rule can fail.
     enum sim_rule found_by;
 };
 

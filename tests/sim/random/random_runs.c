@@ -1,5 +1,7 @@
 #include "tests/sim/random/random_runs.h"
 
+#include "tests/sim/crossings/crossing_run.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -30,15 +32,15 @@ double monotonic_seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-static void run_child(uint64_t seed, int out)
+static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
 {
-    struct sim_world_result result = sim_world_run(seed);
+    struct sim_world_result result = batch->is_crossings ? crossing_run(seed) : sim_world_run(seed);
     ssize_t written = write(out, &result, sizeof result);
     fflush(NULL);
     _exit(written == (ssize_t)sizeof result ? 0 : 1);
 }
 
-static void start_child(struct child *child, uint64_t seed)
+static void start_child(const struct seed_batch *batch, struct child *child, uint64_t seed)
 {
     int ends[2];
     fflush(NULL);
@@ -54,7 +56,7 @@ static void start_child(struct child *child, uint64_t seed)
     }
     if (child->pid == 0) {
         close(ends[0]);
-        run_child(seed, ends[1]);
+        run_child(batch, seed, ends[1]);
     }
     close(ends[1]);
 }
@@ -129,7 +131,7 @@ uint64_t seed_batch_run(const struct seed_batch *batch, random_runs_done_fn *end
                              (batch->keep_going || !failed);
             if (running[i].pid || !may_start)
                 continue;
-            start_child(&running[i], batch->first + started++);
+            start_child(batch, &running[i], batch->first + started++);
             running_count++;
         }
         if (!running_count)

@@ -11,6 +11,7 @@ struct seed_batch {
     double seconds;                 // no run starts after this time, except the first
     size_t parallel;                // maximum number of concurrent runs
     bool keep_going;                // continue after a failure
+    bool is_crossings;              // the seeds give crossing runs (crossing_run.h), not random runs
     bool (*accepts)(uint64_t seed); // selects seeds from the range; NULL for all
 };
 

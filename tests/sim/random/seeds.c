@@ -1,11 +1,13 @@
 // seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
 //
-//   sim_seeds [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud] [--twice | --traces]
+//   sim_seeds [--crossings] [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud]
+//             [--twice | --traces]
 //
 // The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
 // is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
 // An invariant that was never exercised in a long run is a failure too.
 //
+// --crossings combines job features and compares with a reference model (tests/sim/crossings).
 // --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
 // --twice runs each seed twice and checks that the traces are identical. --traces prints only one
 // "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
@@ -27,7 +29,7 @@ struct tally {
     // Trace hashes of the first pass, indexed by seed - first; 0 if the seed failed or did not run
     uint64_t *traces;
     uint64_t first;
-    bool is_second;
+    bool is_second, is_crossings;
     uint64_t differing;
 };
 
@@ -42,18 +44,18 @@ static void print_faults(unsigned troubles)
     }
 }
 
-static void print_result(uint64_t seed, const struct sim_world_result *result)
+static void print_result(const struct tally *tally, uint64_t seed, const struct sim_world_result *result)
 {
     printf("sim: seed %llu: %zu nodes, %zu jobs, %zu runs, %zu duplicates, %zu faults (",
            (unsigned long long)seed, result->node_count, result->job_count, result->start_count,
            result->duplicate_count, result->fault_count);
     print_faults(result->faults);
-    printf("), %llu steps, trace %016llx\n", (unsigned long long)result->step_count,
+    printf("%s), %llu steps, trace %016llx\n", result->summary, (unsigned long long)result->step_count,
            (unsigned long long)result->trace);
     if (result->failure[0])
-        printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s--seed %llu --count 1 --loud\n",
+        printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s%s--seed %llu --count 1 --loud\n",
                (unsigned long long)seed, result->failure, getenv("SIM_SANITIZE") ? "--sanitize " : "",
-               (unsigned long long)seed);
+               tally->is_crossings ? "--crossings " : "", (unsigned long long)seed);
 }
 
 static void record_result(void *context, uint64_t seed, const struct sim_world_result *result)
@@ -70,7 +72,7 @@ static void record_result(void *context, uint64_t seed, const struct sim_world_r
         tally->differing++;
     }
     if (!tally->is_second)
-        print_result(seed, result);
+        print_result(tally, seed, result);
     if (trace && !tally->is_second)
         *trace = result->failure[0] ? 0 : result->trace;
 }
@@ -91,6 +93,8 @@ static uint64_t count_idle_rules(const struct tally *tally)
 {
     uint64_t idle = 0;
     for (size_t i = 0; i < SIM_RULE_COUNT; i++) {
+        if ((i >= SIM_RULE_FIRST_OF_CROSSINGS) != tally->is_crossings)
+            continue;
         printf("sim: %12llu times: %s\n", (unsigned long long)tally->rules[i],
                sim_rule_text((enum sim_rule)i));
         idle += tally->rules[i] == 0;
@@ -100,7 +104,7 @@ static uint64_t count_idle_rules(const struct tally *tally)
 
 static int run_all(struct seed_batch *batch, bool twice)
 {
-    struct tally tally = {.first = batch->first};
+    struct tally tally = {.first = batch->first, .is_crossings = batch->is_crossings};
     uint64_t failed, failed_again = 0, idle = 0;
     double start_s = monotonic_seconds();
     if (twice)
@@ -160,12 +164,17 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
-        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
-        {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
-        {"twice", no_argument, NULL, '2'},         {"traces", no_argument, NULL, 'r'},
-        {"scramble", no_argument, NULL, 'x'},      {0}};
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"count", required_argument, NULL, 'c'},
+                                            {"seconds", required_argument, NULL, 't'},
+                                            {"parallel", required_argument, NULL, 'p'},
+                                            {"go-on", no_argument, NULL, 'g'},
+                                            {"loud", no_argument, NULL, 'l'},
+                                            {"twice", no_argument, NULL, '2'},
+                                            {"traces", no_argument, NULL, 'r'},
+                                            {"scramble", no_argument, NULL, 'x'},
+                                            {"crossings", no_argument, NULL, 'o'},
+                                            {0}};
     struct seed_batch batch = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
@@ -180,6 +189,8 @@ int main(int argc, char **argv)
             batch.parallel = (size_t)MAX_OF(atoi(optarg), 1);
         else if (option == 'g')
             batch.keep_going = true;
+        else if (option == 'o')
+            batch.is_crossings = true;
         else if (option == 'l')
             setenv("SIM_LOUD", "1", 1);
         else if (option == '2')

@@ -158,6 +158,22 @@ bool sim_world_is_network_run(uint64_t seed)
     return seed % 11 >= 6; // 11 is coprime to the moduli in choose_faults()
 }
 
+struct sim_world_result sim_world_result_of(struct sim *sim)
+{
+    if (sim->failure[0] && sim->is_loud)
+        sim_show(sim);
+    struct sim_world_result result = {.trace = sim->trace,
+                                      .step_count = sim->step_count,
+                                      .elapsed_ms = sim->now_ms,
+                                      .node_count = sim->node_count,
+                                      .start_count = sim->check->start_count,
+                                      .duplicate_count = sim->check->duplicate_count,
+                                      .broken_rule = sim->broken_rule};
+    memcpy(result.rules, sim->rules, sizeof result.rules);
+    memcpy(result.failure, sim->failure, sizeof result.failure);
+    return result;
+}
+
 struct sim_world_result sim_world_run(uint64_t seed)
 {
     struct random_run *world = base_alloc(1, sizeof *world);
@@ -166,21 +182,10 @@ struct sim_world_result sim_world_run(uint64_t seed)
         network_run(world, seed, choose_start_ms(random >> 7));
     else
         mixed_run(world, seed, random);
-    struct sim *sim = world->sim;
-    if (sim->failure[0] && sim->is_loud)
-        sim_show(sim);
-    struct sim_world_result result = {.trace = sim->trace,
-                                      .step_count = sim->step_count,
-                                      .elapsed_ms = sim->now_ms,
-                                      .node_count = sim->node_count,
-                                      .job_count = world->job_count,
-                                      .start_count = sim->check->start_count,
-                                      .duplicate_count = sim->check->duplicate_count,
-                                      .fault_count = world->fault_count,
-                                      .faults = world->faults,
-                                      .broken_rule = sim->broken_rule};
-    memcpy(result.rules, sim->rules, sizeof result.rules);
-    memcpy(result.failure, sim->failure, sizeof result.failure);
+    struct sim_world_result result = sim_world_result_of(world->sim);
+    result.job_count = world->job_count;
+    result.fault_count = world->fault_count;
+    result.faults = world->faults;
     tear_down(world);
     return result;
 }

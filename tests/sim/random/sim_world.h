@@ -58,6 +58,7 @@ struct sim_world_result {
     uint64_t rules[SIM_RULE_COUNT];
     size_t node_count, job_count, start_count, duplicate_count, fault_count;
     unsigned faults;
+    char summary[160];         // replaces the list of faults, unless ""
     enum sim_rule broken_rule; // the rule behind the failure, if there is one
     char failure[1024];        // failure message, or "" on success
 };
@@ -70,5 +71,7 @@ bool sim_world_is_network_run(uint64_t seed); // otherwise the seed gives a mixe
 // nodes report the same single outcome per due time, and every record is fully replicated. Duplicate runs are
 // allowed only if nodes were separated.
 struct sim_world_result sim_world_run(uint64_t seed);
+// Returns what a finished simulation knows of its result, which leaves out the jobs and faults.
+struct sim_world_result sim_world_result_of(struct sim *sim);
 
 #endif

@@ -29,6 +29,7 @@ struct sim_jobs;
 struct sim_net;
 struct sim_node;
 struct sim_clients;
+struct sim_witness;
 
 typedef void sim_event_fn(struct sim *sim, void *context, uint64_t number);
 
@@ -64,6 +65,7 @@ struct sim {
     struct sim_jobs *jobs;
     struct sim_clients *clients;
     struct sim_check *check;
+    struct sim_witness *witness; // borrowed, or NULL (sim_runner.h)
 };
 
 // Creates a simulation with `node_count` machines that belong to one fleet and are powered off.

@@ -166,6 +166,7 @@ static void stop_running(struct sim_runner *runner)
 {
     runner->is_running = false;
     runner->parked_count = 0;
+    memset(runner->proofs, 0, sizeof runner->proofs);
     runner->number++;
     runner->forks++;
     drop_held(runner);
@@ -361,6 +362,23 @@ static void deny(struct sim_runner *runner, const struct frame *frame, const str
     sim_runner_send(runner, &denied);
 }
 
+static void park(struct sim_runner *runner, const struct frame *start, const struct hash *needed);
+
+// Returns true if the start has to wait for its upstream results. Only a witness needs them.
+static bool lacks_proof(const struct sim_runner *runner, const struct frame_start *start,
+                        const struct definition *definition)
+{
+    if (!runner->node->sim->witness || start->trigger == FRAME_TRIGGER_MANUAL ||
+        definition->triggers[start->trigger].kind != DEFINITION_AFTER)
+        return false;
+    const struct definition_trigger *trigger = &definition->triggers[start->trigger];
+    for (size_t i = 0; i < SIM_RUNNER_PROOFS_MAX; i++) // proofs arrive in the order of the upstream jobs
+        if (hash_equal(&runner->proofs[i].cause, &start->cause_record) &&
+            (!trigger->all || runner->proofs[i].upstream_index + 1U == trigger->job_count))
+            return false;
+    return true;
+}
+
 static void authorize(struct sim_runner *runner, const struct frame *frame,
                       const struct definition *definition)
 {
@@ -387,6 +405,8 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
         denial = (struct denial){runner->when_rule, runner->when_reading};
     if (denial.reason)
         deny(runner, frame, &known.run, &denial);
+    else if (lacks_proof(runner, start, definition))
+        park(runner, frame, &start->cause_record);
     else
         sim_runner_spawn(runner, &known, definition, &occurrence);
 }
@@ -397,11 +417,11 @@ static void deny_parked(struct sim_runner *runner, const struct frame *start)
     deny(runner, start, &(struct run_id){{0}}, &(struct denial){0, "stale"});
 }
 
-// Holds a START until its definition arrives. If the list is full, refuses the oldest, which the core will
+// Holds a START until the needed record arrives. If the list is full, refuses the oldest, which the core will
 // resend.
-static void park(struct sim_runner *runner, const struct frame *start)
+static void park(struct sim_runner *runner, const struct frame *start, const struct hash *needed)
 {
-    const struct frame need = {.kind = FRAME_NEED, .record = start->start.definition};
+    const struct frame need = {.kind = FRAME_NEED, .record = *needed};
     if (runner->parked_count == SIM_RUNNER_PARKED_MAX) {
         deny_parked(runner, &runner->parked[0]);
         memmove(runner->parked, runner->parked + 1, --runner->parked_count * sizeof runner->parked[0]);
@@ -415,7 +435,7 @@ static void handle_start(struct sim_runner *runner, const struct frame *frame)
     const struct record_id id = {frame->start.definition};
     const struct table_record *record = table_find_record(&runner->table, &id);
     if (!record) {
-        park(runner, frame);
+        park(runner, frame, &frame->start.definition);
         return;
     }
     struct envelope envelope;
@@ -490,9 +510,17 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
 {
     size_t count;
     const struct run_id *ended;
+    struct sim_witness *witness = runner->node->sim->witness;
+    if (witness)
+        witness->on_frame(witness, frame);
     switch (frame->kind) {
     case FRAME_RECORD:
         handle_record(runner, frame->data);
+        try_parked(runner);
+        return;
+    case FRAME_PROOF:
+        runner->proofs[runner->proof_count++ % SIM_RUNNER_PROOFS_MAX] =
+            (struct sim_proof){frame->cause, frame->upstream_index};
         try_parked(runner);
         return;
     case FRAME_START:

@@ -31,7 +31,7 @@ struct sim_work {
     bool crashes_machine;  // deadly: the machine loses power when the run ends
 };
 
-enum { SIM_RUNNER_PARKED_MAX = 16, SIM_RUNNER_ZONES_MAX = 16 };
+enum { SIM_RUNNER_PARKED_MAX = 16, SIM_RUNNER_PROOFS_MAX = 32, SIM_RUNNER_ZONES_MAX = 16 };
 
 enum sim_run_state { SIM_RUN_LIVE, SIM_RUN_OVER, SIM_RUN_ENDED, SIM_RUN_ACKNOWLEDGED };
 
@@ -68,6 +68,20 @@ struct sim_run { // a run, which is also its journal entry
     struct frame ended;
 };
 
+struct sim_proof { // an upstream result that the runner was shown
+    struct hash cause;
+    uint8_t upstream_index;
+};
+
+struct sim_witness { // observes the runners of all nodes
+    // A frame from the network process arrives. With a witness, runners ask for the proofs of upstream
+    // results.
+    void (*on_frame)(struct sim_witness *witness, const struct frame *frame);
+    // A command starts. The callback may change run->work.
+    void (*on_start)(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
+                     const struct ledger_occurrence *occurrence);
+};
+
 struct sim_transit; // a frame in transit from the network process
 
 struct sim_runner {
@@ -89,6 +103,8 @@ struct sim_runner {
     struct sim_transit *held_first, *held_last; // owned; frames that arrived while stopped
     struct frame parked[SIM_RUNNER_PARKED_MAX]; // START frames waiting for their definition
     size_t parked_count;
+    struct sim_proof proofs[SIM_RUNNER_PROOFS_MAX]; // a ring
+    size_t proof_count;
     struct authority_log authority;
     struct table table;
     struct sim_run **runs; // owned; all runs since the simulation started

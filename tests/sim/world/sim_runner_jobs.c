@@ -418,6 +418,8 @@ void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
     write_journal(runner, !may_skip_sync(runner, &frame->start, definition, occurrence));
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);
+    if (sim->witness)
+        sim->witness->on_start(sim->witness, runner->node, run, occurrence);
     sim_after(sim, REPORT_MS, report_started, run,
               (uint64_t)runner->node->index << 32 | (uint32_t)runner->forks);
     uint64_t for_ms = run->work.for_ms + sim_random(sim, run->work.spread_ms + 1);

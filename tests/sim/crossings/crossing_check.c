@@ -1,0 +1,315 @@
+#include "tests/sim/crossings/crossing_check.h"
+
+#include "tests/sim/crossings/reference_model.h"
+#include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/world/sim_client.h"
+
+enum {
+    NOTICE_MS = 2 * CROSSING_POLL_MS + MODEL_RACE_MS, // from a problem to the next answer of `status`
+    TASK_COUNT = CROSSING_JOB_COUNT_MAX * CROSSING_ROUND_COUNT * CROSSING_NODE_COUNT,
+};
+
+struct judged {
+    struct model_task task;
+    struct model_expectation expected;
+    struct model_progress progress;
+};
+
+struct check {
+    struct crossing_world *world;
+    const struct crossing_history *history;
+    struct judged tasks[TASK_COUNT]; // by job, then round
+    size_t task_count;
+    unsigned duplicate_rounds[CROSSING_JOB_COUNT_MAX]; // bit sets, from `runs --duplicates`
+};
+
+static void judge_tasks(struct check *check)
+{
+    const struct crossing_history *history = check->history;
+    for (struct model_task task = {0}; task.job < history->job_count; task.job++)
+        for (task.round = 0; task.round < CROSSING_ROUND_COUNT; task.round++)
+            for (task.task = 0; task.task < CROSSING_NODE_COUNT; task.task++)
+                if (model_tasks(history, task.job, task.round) >> task.task & 1 ||
+                    model_progress_of(history, task).attempt_count)
+                    check->tasks[check->task_count++] =
+                        (struct judged){task, model_expect(history, task), model_progress_of(history, task)};
+}
+
+static void require(const struct check *check, const struct judged *judged, enum sim_rule rule, bool holds,
+                    const char *what)
+{
+    if (!sim_rule(check->world->sim, rule, holds))
+        sim_fail(check->world->sim, "%s, round %zu, task %zu %s (model: %s; due at %.1f s)",
+                 check->history->jobs[judged->task.job].name, judged->task.round, judged->task.task, what,
+                 judged->expected.why,
+                 judged->expected.due_ms == CROSSING_NEVER ? 0 : (double)judged->expected.due_ms / 1000);
+}
+
+// Returns when the task had succeeded or used up its retries, or CROSSING_NEVER.
+static int64_t done_ms(const struct judged *judged)
+{
+    return MIN_OF(judged->progress.ok_ms,
+                  judged->progress.has_failed ? judged->progress.ended_ms : CROSSING_NEVER);
+}
+
+static bool is_awaited(const struct judged *judged)
+{
+    return judged->expected.demand != MODEL_FORBIDDEN && judged->expected.demand != MODEL_OPTIONAL;
+}
+
+// The grace begins again with a rerun or a retry.
+static int64_t deadline_ms(const struct judged *judged)
+{
+    const struct model_progress *progress = &judged->progress;
+    return MAX_OF(judged->expected.due_ms, progress->attempt_count > 1 ? progress->last_started_ms : 0) +
+           CROSSING_GRACE_MS + NOTICE_MS;
+}
+
+int64_t crossing_last_deadline_ms(const struct crossing_history *history)
+{
+    struct check check = {.history = history};
+    int64_t last_ms = 0;
+    judge_tasks(&check);
+    for (const struct judged *judged = check.tasks; judged < check.tasks + check.task_count; judged++)
+        if (is_awaited(judged) && done_ms(judged) == CROSSING_NEVER)
+            last_ms = MAX_OF(last_ms, deadline_ms(judged));
+    return last_ms;
+}
+
+// --- status ---
+
+static bool is_named(const struct check *check, size_t job, int64_t from_ms, int64_t until_ms)
+{
+    const struct crossing_history *history = check->history;
+    for (const struct crossing_poll *poll = history->polls; poll < history->polls + history->poll_count;
+         poll++)
+        if (poll->named >> job & 1 && from_ms <= poll->at_ms && poll->at_ms <= until_ms)
+            return true;
+    return false;
+}
+
+// Returns true if the same task of a later run had succeeded by then, which makes the job healthy again.
+static bool has_recovered(const struct check *check, const struct judged *judged, int64_t by_ms)
+{
+    for (const struct judged *later = judged; later < check->tasks + check->task_count; later++)
+        if (later->task.job == judged->task.job && later->task.task == judged->task.task &&
+            later->task.round > judged->task.round && later->progress.ok_ms <= by_ms)
+            return true;
+    return false;
+}
+
+static void check_reported(const struct check *check, const struct judged *judged)
+{
+    const struct crossing_job *job = &check->history->jobs[judged->task.job];
+    const struct model_progress *progress = &judged->progress;
+    const int64_t due_ms = judged->expected.due_ms, until_ms = deadline_ms(judged);
+    if (job->pause.from_ms <= until_ms && due_ms <= job->pause.until_ms)
+        return;
+    if (is_awaited(judged) && done_ms(judged) > until_ms)
+        require(check, judged, SIM_RULE_REPORTED,
+                is_named(check, judged->task.job, due_ms, until_ms) ||
+                    ((!progress->attempt_count || progress->ended_ms <= until_ms) &&
+                     has_recovered(check, judged, until_ms)),
+                "has not ended within the grace, and status does not name the job");
+    if (progress->has_failed && !progress->is_doubtful && progress->ok_ms == CROSSING_NEVER)
+        require(check, judged, SIM_RULE_REPORTED,
+                is_named(check, judged->task.job, due_ms, MAX_OF(until_ms, progress->ended_ms + NOTICE_MS)) ||
+                    has_recovered(check, judged, progress->ended_ms + NOTICE_MS),
+                "failed, and status does not name the job");
+}
+
+// Returns true if the task gives no cause for alarm: it succeeded well within the grace, or was not wanted.
+static bool went_well(const struct check *check, const struct judged *judged)
+{
+    const struct crossing_job *job = &check->history->jobs[judged->task.job];
+    if (judged->progress.attempt_count)
+        return judged->progress.ok_ms < judged->expected.due_ms + CROSSING_GRACE_MS - MODEL_SETTLE_MS;
+    return judged->expected.demand == MODEL_FORBIDDEN && !job->has_window;
+}
+
+// A job is never named if all went well, and is not named at the end if its last run went well.
+static void check_healthy(const struct check *check, size_t job)
+{
+    const struct crossing_history *history = check->history;
+    bool is_all_well = history->outage.from_ms == CROSSING_NEVER, is_last_well = true;
+    const bool is_judged_per_node =
+        history->jobs[job].placement == PLACE_ALL && history->jobs[0].trigger == ON_FILE;
+    const struct judged *last = NULL;
+    for (const struct judged *judged = check->tasks; judged < check->tasks + check->task_count; judged++) {
+        if (judged->task.job <= job)
+            is_all_well &= went_well(check, judged);
+        if (judged->task.job == job && (judged->progress.attempt_count || is_awaited(judged)))
+            last = judged;
+    }
+    for (const struct judged *judged = check->tasks; last && judged < check->tasks + check->task_count;
+         judged++)
+        if (judged->task.job == job && judged->task.round == last->task.round)
+            is_last_well &= judged->progress.ok_ms != CROSSING_NEVER && !judged->progress.is_doubtful;
+    for (size_t i = 0; last && i < history->attempt_count; i++) // an older run may have ended after it
+        is_last_well &= history->attempts[i].job != job || history->attempts[i].end == END_OK ||
+                        (history->attempts[i].ended_ms < last->expected.due_ms && !is_judged_per_node);
+    if (last && is_all_well)
+        require(check, last, SIM_RULE_HEALTHY, !is_named(check, job, 0, CROSSING_NEVER),
+                "and all before it went well, but status named the job");
+    if (last && is_last_well && last->task.round == CROSSING_ROUND_COUNT - 1)
+        require(check, last, SIM_RULE_HEALTHY, !(history->polls[history->poll_count - 1].named >> job & 1),
+                "ended the last run well, but status still names the job");
+}
+
+// --- runs and attempts ---
+
+static void check_demand(const struct check *check, const struct judged *judged)
+{
+    const struct crossing_job *job = &check->history->jobs[judged->task.job];
+    const struct model_progress *progress = &judged->progress;
+    const enum sim_rule rule = job->parents ? SIM_RULE_UPSTREAM : SIM_RULE_UNEXPECTED;
+    if (judged->expected.demand == MODEL_REQUIRED)
+        require(check, judged, SIM_RULE_REQUIRED, done_ms(judged) != CROSSING_NEVER,
+                progress->attempt_count ? "was given up" : "never ran");
+    if (judged->expected.demand <= MODEL_MISSED)
+        require(check, judged, rule, !progress->attempt_count, "ran");
+    if (job->parents && progress->attempt_count && job->pause.from_ms == CROSSING_NEVER)
+        require(check, judged, rule, progress->started_ms >= judged->expected.due_ms,
+                "started before its upstream runs had ended");
+    if (progress->failure_count)
+        require(check, judged, SIM_RULE_RETRIES,
+                progress->failure_count <=
+                    1U + progress->is_doubtful + (job->retry == RETRIES_NONE ? 0U : CROSSING_RETRY_COUNT),
+                "was retried too often");
+}
+
+// `earlier` and `later` are attempts of the same job.
+static void check_pair(const struct check *check, const struct judged *judged,
+                       const struct crossing_attempt *earlier, const struct crossing_attempt *later)
+{
+    const struct crossing_job *job = &check->history->jobs[later->job];
+    const bool is_same_run = earlier->round == later->round, is_same_task = earlier->task == later->task;
+    const bool is_running = earlier->ended_ms > later->started_ms;
+    const bool had_outage = check->history->outage.from_ms <= later->started_ms;
+    if (is_same_run && is_same_task && (is_running || earlier->end == END_OK))
+        require(check, judged, job->parents ? SIM_RULE_UPSTREAM : SIM_RULE_UNEXPECTED,
+                had_outage && check->duplicate_rounds[later->job] >> later->round & 1,
+                "ran twice, and is not a listed duplicate after an outage");
+    if (is_same_run && is_same_task && job->retry == RETRIES_ELSEWHERE && !had_outage &&
+        earlier->started_ms == judged->progress.started_ms && later->started_ms < earlier->ended_ms + 5000)
+        require(check, judged, SIM_RULE_RETRIES, earlier->node != later->node,
+                "was retried on the same node");
+    if (is_same_run && job->placement == PLACE_ROLLING && !is_same_task)
+        require(check, judged, SIM_RULE_OVERLAP, !is_running, "ran beside another task of its rollout");
+    if (!is_same_run && job->busy != WHEN_BUSY_ALLOW && (job->placement != PLACE_ALL || is_same_task))
+        require(check, judged, SIM_RULE_OVERLAP, !is_running, "ran beside another run of its job");
+    // Each node decides for itself on a job on all nodes. Without a due time or an operator's signature, only
+    // a rollout stays with the old definition, once it has succeeded somewhere.
+    const bool is_bound = job->placement == PLACE_ROLLING ? earlier->end == END_OK : job->trigger < ON_FILE;
+    if (is_same_run && is_bound && (job->placement != PLACE_ALL || is_same_task))
+        require(check, judged, SIM_RULE_DEFINITION, earlier->is_edited == later->is_edited,
+                "ran another definition than the earlier attempts of its run");
+}
+
+static void check_attempts(const struct check *check, const struct judged *judged)
+{
+    const struct crossing_history *history = check->history;
+    const struct crossing_job *job = &history->jobs[judged->task.job];
+    const struct crossing_attempt *end = history->attempts + history->attempt_count;
+    for (const struct crossing_attempt *later = history->attempts; later < end; later++) {
+        if (later->job != judged->task.job || later->round != judged->task.round ||
+            later->task != judged->task.task)
+            continue;
+        require(check, judged, SIM_RULE_UNEXPECTED, job->nodes >> later->node & 1,
+                "ran on a node that does not match");
+        require(check, judged, SIM_RULE_UNEXPECTED,
+                later->end != END_STOPPED || job->busy == WHEN_BUSY_REPLACE, "was stopped");
+        if (judged->expected.due_ms > job->edited_ms + MODEL_RACE_MS)
+            require(check, judged, SIM_RULE_DEFINITION, later->is_edited,
+                    "ran the definition from before the edit");
+        for (const struct crossing_attempt *earlier = history->attempts; earlier < later; earlier++)
+            if (earlier->job == later->job)
+                check_pair(check, judged, earlier, later);
+    }
+}
+
+// --- the history that `runs` shows ---
+
+struct listing { // bit sets of rounds
+    unsigned listed, ok, not_ok, open;
+    unsigned claimed; // open, with a claim
+};
+
+static struct listing list_runs(const struct check *check, struct sim_node *node, size_t job, bool duplicates)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = check->history->jobs[job].name, .limit = 1000, .duplicates = duplicates};
+    struct sim_answer *answer = sim_client_request(check->world->sim, node, &request);
+    struct listing listing = {0};
+    for (size_t i = 0; i < answer->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct control_reply reply = {0};
+        sim_answer_get(answer, i, &arena, &reply);
+        const struct control_run *row = &reply.is.run;
+        const bool is_scheduled = check->history->jobs[job].trigger <= ON_ONE_TIME;
+        const size_t first = crossing_find_round(check->world, is_scheduled ? row->due_ms : 0, &row->cause);
+        const unsigned rounds = first == SIZE_MAX ? 0 : ((1U << MAX_OF(row->count, 1U)) - 1) << first;
+        sim_log(check->world->sim, "runs%s of %s: rounds %02x %s on %s: %s %s",
+                duplicates ? " --duplicates" : "", row->job, rounds, row->task_text, row->node,
+                ledger_status_text(row->status), reason_text(row->reason).text);
+        listing.listed |= rounds;
+        if (row->status == LEDGER_OPEN)
+            *(row->has_run ? &listing.claimed : &listing.open) |=
+                rounds ? rounds : 1U << CROSSING_ROUND_COUNT;
+        if (!row->is_task)
+            *(row->status == LEDGER_OK ? &listing.ok : &listing.not_ok) |= rounds;
+    }
+    sim_answer_free(answer);
+    return listing;
+}
+
+static void check_listing(const struct check *check, struct sim_node *node, size_t job)
+{
+    const struct listing listing = list_runs(check, node, job, false);
+    const struct crossing_job *options = &check->history->jobs[job];
+    unsigned unfinished = 0, awaiting = 0;
+    for (const struct judged *judged = check->tasks; judged < check->tasks + check->task_count; judged++) {
+        const unsigned round = judged->task.job == job ? 1U << judged->task.round : 0;
+        if (judged->progress.ok_ms == CROSSING_NEVER || judged->progress.is_doubtful)
+            unfinished |= round;
+        // A node that follows its own upstream task is awaited for an hour, even if that task did not
+        // succeed.
+        if (options->placement == PLACE_ALL && options->parents && !is_awaited(judged) &&
+            !judged->progress.attempt_count)
+            awaiting |= round;
+    }
+    const unsigned open = listing.claimed | (listing.open & ~awaiting);
+    if (!sim_rule(check->world->sim, SIM_RULE_CLOSED, !open))
+        sim_fail(check->world->sim, "%s has open claims at the end, in rounds %#x", options->name, open);
+    for (const struct judged *judged = check->tasks; judged < check->tasks + check->task_count; judged++) {
+        const unsigned round = 1U << judged->task.round;
+        if (judged->task.job != job || judged->expected.due_ms == CROSSING_NEVER)
+            continue;
+        if ((!options->parents && !(options->merged_rounds & round)) || judged->progress.attempt_count)
+            require(check, judged, SIM_RULE_CLOSED, listing.listed & round, "has no row in runs");
+        if (!(unfinished & round))
+            require(check, judged, SIM_RULE_CLOSED, listing.ok & round,
+                    "is not listed as ok, though its run was");
+        if (judged->progress.ok_ms == CROSSING_NEVER && listing.listed & round)
+            require(check, judged, SIM_RULE_CLOSED, listing.not_ok & round,
+                    "did not succeed, but its run is listed as ok");
+    }
+}
+
+void crossing_check(struct crossing_world *world, struct sim_node *node)
+{
+    struct check check = {.world = world, .history = &world->history};
+    crossing_update_attempts(world);
+    judge_tasks(&check);
+    for (size_t job = 0; job < world->history.job_count; job++)
+        check.duplicate_rounds[job] = list_runs(&check, node, job, true).listed;
+    for (const struct judged *judged = check.tasks; judged < check.tasks + check.task_count; judged++) {
+        check_reported(&check, judged);
+        check_demand(&check, judged);
+        check_attempts(&check, judged);
+    }
+    for (size_t job = 0; job < world->history.job_count; job++) {
+        check_listing(&check, node, job);
+        check_healthy(&check, job);
+    }
+}
