@@ -57,11 +57,12 @@ static bool is_awaited(const struct judged *judged)
     return judged->expected.demand != MODEL_FORBIDDEN && judged->expected.demand != MODEL_OPTIONAL;
 }
 
-// The grace begins again with a rerun or a retry.
+// The grace begins again with a rerun or a retry, and with a run that is caught up.
 static int64_t deadline_ms(const struct judged *judged)
 {
     const struct model_progress *progress = &judged->progress;
-    return MAX_OF(judged->expected.due_ms, progress->attempt_count > 1 ? progress->last_started_ms : 0) +
+    const bool has_restarted = progress->attempt_count > 1 || progress->is_caught_up;
+    return MAX_OF(judged->expected.due_ms, has_restarted ? progress->last_started_ms : 0) +
            CROSSING_GRACE_MS + NOTICE_MS;
 }
 

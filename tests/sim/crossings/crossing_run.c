@@ -85,15 +85,15 @@ static void fire(struct crossing_world *world, size_t round)
 
 // --- disturbances ---
 
-// Half of the disturbances begin around a firing or during its runs, where most can go wrong.
+// Most disturbances begin around a firing or during its runs, where most can go wrong.
 static struct disturbance draw_disturbance(struct crossing_world *world, size_t focus)
 {
     struct sim *sim = world->sim;
     const enum crossing_disturbance kind = world->crossing.values[CROSSING_DISTURBANCE];
     struct disturbance disturbance = {.span.from_ms = world->history.jobs[0].fired_ms[focus]};
-    if (sim_chance(sim, 300))
+    if (sim_chance(sim, 250))
         disturbance.job = (size_t)sim_random(sim, world->history.job_count);
-    disturbance.span.from_ms += sim_chance(sim, 500) ? (int64_t)sim_random(sim, 12000) - 2500
+    disturbance.span.from_ms += sim_chance(sim, 700) ? (int64_t)sim_random(sim, 10000) - 2200
                                                      : (int64_t)sim_random(sim, 70000) - 30000;
     disturbance.span.until_ms =
         disturbance.span.from_ms +
@@ -212,7 +212,9 @@ static void play(struct crossing_world *world)
     crossing_label_nodes(world);
     crossing_draw_jobs(world, focus);
     const struct crossing_job *first = &world->history.jobs[0];
-    world->odd_round = first->trigger == ON_ONE_TIME ? focus : (size_t)sim_between(sim, focus - 1, focus + 1);
+    world->odd_round = first->trigger == ON_ONE_TIME || sim_chance(sim, 500)
+                           ? focus
+                           : (size_t)sim_between(sim, focus - 1, focus + 1);
     world->odd_task =
         pick_bit(sim, first->placement == PLACE_ALL ? first->nodes : model_tasks(&world->history, 0, 0));
     for (size_t i = 0; i < world->history.job_count; i++)

@@ -54,6 +54,8 @@ struct model_progress model_progress_of(const struct crossing_history *history, 
         progress.failure_count += attempt->end == END_FAILED;
         progress.started_ms = MIN_OF(progress.started_ms, attempt->started_ms);
         progress.last_started_ms = attempt->started_ms;
+        progress.is_caught_up =
+            overlaps(history->outage, attempt->started_ms - MODEL_SETTLE_MS, attempt->started_ms);
         progress.ended_ms = attempt->ended_ms;
         if (attempt->end == END_OK)
             progress.ok_ms = MIN_OF(progress.ok_ms, attempt->ended_ms);
@@ -252,7 +254,11 @@ static void apply_outage(const struct crossing_history *history, struct model_ta
     const int64_t window_ms = job->trigger == ON_ONE_TIME ? 3600 * 1000 : CROSSING_ROUND_MS;
     const int64_t last_ms = job->catch_up == CATCHES_UP_NONE ? due_ms : due_ms + window_ms;
     const bool is_stranded = needs_down_node(history, task) && job->placement != PLACE_ROLLING;
-    const int64_t possible_ms = (is_stranded ? back_ms : history->outage.from_ms) + MODEL_SETTLE_MS;
+    // A due time that is still queued when the owner changes is also subject to the window.
+    const bool sees_return =
+        is_stranded || overlaps((struct crossing_span){back_ms, back_ms + MODEL_SETTLE_MS}, due_ms,
+                                waited_until_ms(history, task, due_ms));
+    const int64_t possible_ms = (sees_return ? back_ms : history->outage.from_ms) + MODEL_SETTLE_MS;
     if (is_stranded && surely_contains(history->outage, due_ms) &&
         MAX_OF(last_ms, due_ms + PUNCTUAL_MS) + MODEL_RACE_MS < back_ms)
         limit(expectation, MODEL_MISSED, "its node was offline until after the catch-up window");

@@ -35,9 +35,10 @@ struct model_progress { // the attempts of one task, summed up
     size_t attempt_count, failure_count;
     int64_t started_ms, ended_ms; // first start and last end, or CROSSING_NEVER
     int64_t last_started_ms;
-    int64_t ok_ms;    // first success, or CROSSING_NEVER
-    bool has_failed;  // failed with no retry left
-    bool is_doubtful; // its node went down before the others could learn of a result
+    int64_t ok_ms;     // first success, or CROSSING_NEVER
+    bool is_caught_up; // started just after a failover or after its node had returned
+    bool has_failed;   // failed with no retry left
+    bool is_doubtful;  // its node went down before the others could learn of a result
 };
 
 unsigned model_tasks(const struct crossing_history *history, size_t job,

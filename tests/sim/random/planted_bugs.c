@@ -160,8 +160,8 @@ const struct plant plants[] = {
                               .found_by = SIM_RULE_REQUIRED},
     [PAUSES_DROP_FILES - 1] = {"files", 5, "files that change during a pause are dropped", .is_slow = false,
                                .found_by = SIM_RULE_REQUIRED},
-    [EDITS_APPLY_AT_ONCE - 1] = {"versions", 1, "an edit changes a run that is in progress", .is_slow = false,
-                                 .found_by = SIM_RULE_DEFINITION},
+    [EDITS_APPLY_AT_ONCE - 1] = {"versions", 1, "an edit cuts a rollout short", .is_slow = false,
+                                 .found_by = SIM_RULE_REQUIRED},
 };
 const size_t plant_count = COUNT_OF(plants);
 
