@@ -4,7 +4,6 @@
 #include "crdt/job_table.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/event_log.h"
-#include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
@@ -265,12 +264,9 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // No further attempt will be made. Write a skip record if a claimed attempt has no result, or if a
-        // dependent job, a fixed-delay trigger or this task's fan-out run may be waiting for the retry. In
-        // the other cases the last attempt's result is already the final outcome.
-        if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
-            jobs_is_task(job, &plan->key.target) || fixed_delay_is_used(job))
-            close_due(schedule, job, plan, status);
+        // No further attempt will be made. The last result, if there is one, was not final, so the job's
+        // health, its downstream jobs and a fan-out run are still waiting for a record.
+        close_due(schedule, job, plan, status);
         return;
     }
     assert(plan->open || ended);
