@@ -57,13 +57,16 @@ static bool is_awaited(const struct judged *judged)
     return judged->expected.demand != MODEL_FORBIDDEN && judged->expected.demand != MODEL_OPTIONAL;
 }
 
-// The grace begins again with a rerun or a retry, and with a run that is caught up.
-static int64_t deadline_ms(const struct judged *judged)
+// The grace begins again with a rerun, a retry or a run that is caught up; in a rollout, of any earlier task.
+static int64_t deadline_ms(const struct check *check, const struct judged *judged)
 {
-    const struct model_progress *progress = &judged->progress;
-    const bool has_restarted = progress->attempt_count > 1 || progress->is_caught_up;
-    return MAX_OF(judged->expected.due_ms, has_restarted ? progress->last_started_ms : 0) +
-           CROSSING_GRACE_MS + NOTICE_MS;
+    const bool is_rolling = check->history->jobs[judged->task.job].placement == PLACE_ROLLING;
+    int64_t from_ms = judged->expected.due_ms;
+    for (const struct judged *other = is_rolling ? check->tasks : judged; other <= judged; other++)
+        if (other->task.job == judged->task.job && other->task.round == judged->task.round &&
+            (other->progress.attempt_count > 1 || other->progress.is_caught_up))
+            from_ms = MAX_OF(from_ms, other->progress.last_started_ms);
+    return from_ms + CROSSING_GRACE_MS + NOTICE_MS;
 }
 
 int64_t crossing_last_deadline_ms(const struct crossing_history *history)
@@ -73,7 +76,7 @@ int64_t crossing_last_deadline_ms(const struct crossing_history *history)
     judge_tasks(&check);
     for (const struct judged *judged = check.tasks; judged < check.tasks + check.task_count; judged++)
         if (is_awaited(judged) && done_ms(judged) == CROSSING_NEVER)
-            last_ms = MAX_OF(last_ms, deadline_ms(judged));
+            last_ms = MAX_OF(last_ms, deadline_ms(&check, judged));
     return last_ms;
 }
 
@@ -103,7 +106,7 @@ static void check_reported(const struct check *check, const struct judged *judge
 {
     const struct crossing_job *job = &check->history->jobs[judged->task.job];
     const struct model_progress *progress = &judged->progress;
-    const int64_t due_ms = judged->expected.due_ms, until_ms = deadline_ms(judged);
+    const int64_t due_ms = judged->expected.due_ms, until_ms = deadline_ms(check, judged);
     if (job->pause.from_ms <= until_ms && due_ms <= job->pause.until_ms)
         return;
     if (is_awaited(judged) && done_ms(judged) > until_ms)

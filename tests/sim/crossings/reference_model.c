@@ -178,7 +178,8 @@ static void apply_pause(const struct crossing_history *history, struct model_tas
         return;
     const struct model_progress progress = model_progress_of(history, task);
     if (job->trigger == ON_FILE && (!progress.failure_count || progress.started_ms >= job->pause.until_ms))
-        expectation->due_ms = MAX_OF(due_ms, job->pause.until_ms);
+        expectation->due_ms =
+            progress.started_ms < job->pause.until_ms ? due_ms : MAX_OF(due_ms, job->pause.until_ms);
     else
         limit(expectation, surely_contains(job->pause, due_ms) ? MODEL_FORBIDDEN : MODEL_OPTIONAL,
               "the job was paused");
