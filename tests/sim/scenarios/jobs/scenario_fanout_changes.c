@@ -267,6 +267,25 @@ static void late_claims_do_not_reopen_failed_shards(void **state)
     scenario_end(sim);
 }
 
+// A task's claim can be dated after the stop because it comes from the other side of a partition (seed
+// 910375) or from a clock that was ahead (seed 910132).
+static void late_claim_does_not_reopen_stopped_rollout(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.parts = ROLLING, .work = {"exit=1"}});
+    struct sim_node *other = scenario_other(sim, scenario_owner(sim, "work"));
+    scenario_until(sim, "2026-09-22 10:01:10");
+    struct ledger_claim claim = {
+        .occurrence = sim_malicious_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
+        .attempt = 2,
+        .epoch.number = 1};
+    claim.occurrence.target = sim->nodes[0]->identity->id;
+    sim_malicious_claim(other, scenario_owner(sim, "work"), &claim);
+    sim_run(sim, MINUTES(2));
+    assert_first(sim, LEDGER_FAILED, NULL);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +302,7 @@ int main(void)
         cmocka_unit_test(tasks_start_once_despite_outcome_from_another_node),
         cmocka_unit_test(forged_fanout_claim_blocks_no_rollout),
         cmocka_unit_test(late_claims_do_not_reopen_failed_shards),
+        cmocka_unit_test(late_claim_does_not_reopen_stopped_rollout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
