@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "node/calendar/due_times.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
@@ -279,6 +280,14 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     claim_again(schedule, job, plan);
 }
 
+// Returns the recorded time `at_ms`, or the current time if a clock that was far ahead recorded it. The
+// attempt table is corrected only once our clock is known, which can be after the takeover that follows a
+// restart.
+static int64_t plausible_ms(const struct schedule *schedule, int64_t at_ms)
+{
+    return at_ms > schedule->self->wall_ms + CLOCK_FAR_MS ? schedule->self->wall_ms : at_ms;
+}
+
 static int64_t first_claim_ms(const struct attempts_row *due)
 {
     int64_t first_ms = INT64_MAX;
@@ -353,9 +362,9 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
         plan.open = retry.open;
         plan.attempt = retry.attempt;
-        plan.since_ms = retry.since_ms;
-        plan.start_ms = plan.first_ms = retry.start_ms;
-        plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
+        plan.since_ms = plausible_ms(schedule, retry.since_ms);
+        plan.start_ms = plan.first_ms = plan.since_ms + (retry.start_ms - retry.since_ms);
+        plan.is_beyond_limit = MAX_OF(plan.start_ms, schedule->self->wall_ms) >=
                                start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
         // If the previous attempt was lost, measure how late the retry is from the original due time. A retry
@@ -366,8 +375,9 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     } else if (due->status == LEDGER_OPEN && open) {
         plan.open = open;
         plan.attempt = open->number;
-        plan.since_ms = has_time ? due->key.due_ms : due->attempts[0].claimed_ms;
-        plan.start_ms = start_time_ms(schedule->jobs, job, &due->key, first_claim_ms(due));
+        plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, due->attempts[0].claimed_ms);
+        plan.start_ms =
+            start_time_ms(schedule->jobs, job, &due->key, plausible_ms(schedule, first_claim_ms(due)));
         plan.first_ms =
             MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
     } else {

@@ -224,6 +224,31 @@ static void stored_time_from_wrong_clock_is_ignored(void **state)
     scenario_end(sim);
 }
 
+// The failure was recorded by a clock that was 11 h ahead, and is loaded before the clock is checked (seed
+// 910264).
+static void retry_does_not_wait_for_failure_dated_in_future(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &(struct sim_job){.name = "work",
+                                            .at_ms = scenario_time("2026-09-22 12:01:00"),
+                                            .retry_times = 1,
+                                            .retry_delay_ms = SECONDS(30),
+                                            .work = {"for=20000", "fails=1"}});
+    scenario_until(sim, "2026-09-22 12:01:05");
+    sim_node_step_clock(node, HOURS(11));
+    sim_run(sim, SECONDS(25));
+    sim_node_kill(node);
+    sim_node_step_clock(node, -(int64_t)HOURS(11));
+    sim_node_start(node);
+    sim_run(sim, SECONDS(25));
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "work"), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +260,7 @@ int main(void)
         cmocka_unit_test(jump_undone_during_second_jump_leaves_no_cursor),
         cmocka_unit_test(stored_time_detects_slow_clock_without_jobs),
         cmocka_unit_test(stored_time_from_wrong_clock_is_ignored),
+        cmocka_unit_test(retry_does_not_wait_for_failure_dated_in_future),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
