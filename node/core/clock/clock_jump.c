@@ -283,20 +283,6 @@ void clock_evaluate(struct ingest *ingest)
     store_time(ingest);
 }
 
-void clock_tick(struct ingest *ingest)
-{
-    const struct clock *clock = &ingest->self->clock;
-    if (!clock->query_until_ms)
-        return;
-    struct gossip_clock others = peer_clocks(ingest);
-    if (!has_enough_peers(ingest, &others))
-        return;
-    if (clock->correction_ms || llabs(others.offset_ms) > CLOCK_FAR_MS)
-        clock_evaluate(ingest);
-    else
-        end_peer_wait(ingest);
-}
-
 void clock_begin(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;
@@ -337,6 +323,37 @@ static bool is_ahead(const struct ingest *ingest, const struct job *job)
     for (size_t i = 0; i < job->trigger_count; i++)
         is_ahead |= job->triggers[i].cursor.decided_ms > max_ms;
     return is_ahead;
+}
+
+// Returns true if this process has just started, the peers measured so far agree with its clock, and it has
+// loaded nothing from the future. A node that reaches few peers directly waits all of CLOCK_QUERY_MS for more
+// readings, and must not hold up its peers' takeovers for that long.
+static bool is_seconded(const struct ingest *ingest, const struct gossip_clock *others)
+{
+    const struct clock *clock = &ingest->self->clock;
+    if (clock->was_checked || clock->was_set || clock->is_distrusted || !others->peer_count ||
+        awaits_table(ingest, others) ||
+        llabs(gossip_clock(ingest->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS)
+        return false;
+    for (size_t i = 0; !clock->is_seconded && i < ingest->jobs->count; i++)
+        if (is_ahead(ingest, ingest->jobs->items[i]))
+            return false;
+    return true;
+}
+
+void clock_tick(struct ingest *ingest)
+{
+    struct clock *clock = &ingest->self->clock;
+    if (!clock->query_until_ms)
+        return;
+    struct gossip_clock others = peer_clocks(ingest);
+    clock->is_seconded = is_seconded(ingest, &others);
+    if (!has_enough_peers(ingest, &others))
+        return;
+    if (clock->correction_ms || llabs(others.offset_ms) > CLOCK_FAR_MS)
+        clock_evaluate(ingest);
+    else
+        end_peer_wait(ingest);
 }
 
 static bool has_jumped(const struct ingest *ingest)
@@ -425,6 +442,7 @@ static void handle_step(struct ingest *ingest, int64_t step_ms)
     clock->step_ms += step_ms;
     clock->set_ms = ingest->self->now_ms;
     clock->was_set = true;
+    clock->is_seconded = false;
     if (!ingest->self->is_ready)
         return;
     struct gossip_clock others = peer_clocks(ingest);

@@ -35,7 +35,7 @@ bool clock_is_trusted(const struct self *self)
 
 bool clock_is_in_doubt(const struct self *self)
 {
-    return self->clock.query_until_ms > 0;
+    return self->clock.query_until_ms > 0 && !self->clock.is_seconded;
 }
 
 bool clock_is_disputed(const struct self *self)

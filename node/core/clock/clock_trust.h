@@ -109,6 +109,7 @@ struct clock {
     bool must_restart;
     bool is_restarting;      // the restart has been requested
     uint64_t query_until_ms; // monotonic deadline for querying the peers' clocks, or 0 if not querying
+    bool is_seconded;        // during the first query: the readings so far agree with our clock
     bool was_checked;        // the first round of clock queries has finished
     int64_t last_wall_ms;    // system clock at the previous event
     uint64_t last_boottime_ms;
@@ -127,7 +128,8 @@ uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 bool clock_is_trusted(const struct self *self);
 // True if our clock is trusted, or has been corrected to match the peers' clocks
 bool clock_is_known(const struct self *self);
-// Returns true while peers are being queried to confirm the clock, after startup or a clock step.
+// Returns true while peers are being queried to confirm the clock, after a clock step, or after startup
+// until the first of them agrees.
 bool clock_is_in_doubt(const struct self *self);
 // Returns true if the clock is trusted but far from all peers, so that it is unclear which side is right.
 bool clock_is_disputed(const struct self *self);

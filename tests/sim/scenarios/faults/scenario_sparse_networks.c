@@ -1,6 +1,7 @@
 // scenario_sparse_networks.c - fleets in which few nodes reach each other, or only over lossy TCP, stay whole
 // and run every due time once.
 #include "node/core/core_state.h"
+#include "node/core/ownership/takeover.h"
 #include "proto/base/sorted_array.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_firewall.h"
@@ -237,6 +238,26 @@ static void returning_node_makes_no_owner_retake_its_jobs(void **state)
     scenario_end(sim);
 }
 
+// A spoke can measure only the hub's clock, so its first clock check takes all of CLOCK_QUERY_MS (seed
+// 920190).
+static void restarted_spoke_answers_takeover_before_clock_check_ends(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 4, "2026-09-22 10:00:00");
+    sim_net_star(sim, HUB);
+    scenario_define(
+        sim->nodes[HUB],
+        &(struct sim_job){.name = "work", .every_ms = SECONDS(1), .node = sim->nodes[HUB]->identity->name});
+    run_whole(sim, MINUTES(1), NO_NODE);
+    for (size_t i = 1; i < sim->node_count; i++)
+        sim_node_kill_network(sim->nodes[i]);
+    sim_run(sim, 500);
+    takeover_repeat_all(&sim->nodes[HUB]->core->takeovers);
+    sim_run(sim, SECONDS(3));
+    assert_ptr_equal(scenario_owner(sim, "work"), sim->nodes[HUB]);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +268,7 @@ int main(void)
         cmocka_unit_test(fleet_without_udp_forms_and_survives_reboots),
         cmocka_unit_test(nodes_behind_firewalls_keep_looking_for_the_rest),
         cmocka_unit_test(returning_node_makes_no_owner_retake_its_jobs),
+        cmocka_unit_test(restarted_spoke_answers_takeover_before_clock_check_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
