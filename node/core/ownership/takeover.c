@@ -1,7 +1,6 @@
 #include "node/core/ownership/takeover.h"
 
 #include "gossip/gossip.h"
-#include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -519,7 +518,9 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
         return;
     }
     takeover_drop(takeovers, job);
-    job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
+    // Try again on the job's next tick, within a second. Ticks differ between nodes, which separates rival
+    // candidates. After a partition several refusals in a row are common, and the job has no owner meanwhile.
+    job->takeover.retry_ms = takeovers->self->now_ms + 1;
 }
 
 static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *reply)

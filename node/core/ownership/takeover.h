@@ -11,7 +11,7 @@
 // replicas in its view, the previous owner, and the nodes that run attempts for that owner. Before replying,
 // a node writes that epoch to disk (its "promise") and abandons every attempt that it is not running; from
 // then on it refuses epochs that are not higher. The candidate waits until each node replies, is
-// declared dead or is overdue. A refused candidate retries after 1-2 s if it still ranks first. A node with a
+// declared dead or is overdue. A refused candidate retries within 1 s if it still ranks first. A node with a
 // failed disk still replies, including all records that it could not store, and owns nothing until restarted.
 //
 // TAKEOVER states up to what time the candidate knows the due times to be handled, and which of them are

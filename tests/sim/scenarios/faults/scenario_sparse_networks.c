@@ -96,10 +96,9 @@ static void hub_with_thirty_spokes_misses_nothing(void **state)
 }
 
 // Without the hub, each spoke owns every job. They must agree on one owner quickly once it is back.
-static void spokes_agree_on_owners_when_the_hub_returns(void **state)
+static void return_hub(uint64_t seed)
 {
-    (void)state;
-    struct sim *sim = scenario_begin(4, 16, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(seed, 16, "2026-09-22 10:00:00");
     scenario_wait(sim, scenario_all_connected, NULL, SECONDS(30));
     sim_net_star(sim, HUB);
     sim_run(sim, SECONDS(30));
@@ -126,6 +125,13 @@ static void spokes_agree_on_owners_when_the_hub_returns(void **state)
     for (size_t i = 0; i < FREE_COUNT; i++)
         assert_in_range(ownerless_ms[i], 0, SECONDS(4));
     scenario_end(sim);
+}
+
+static void spokes_agree_on_owners_when_the_hub_returns(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++)
+        return_hub(seed);
 }
 
 // Only the first two nodes can be dialled. The others get new ports whenever a mapping has expired.

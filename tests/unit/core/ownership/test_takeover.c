@@ -162,7 +162,7 @@ static void refused_takeover_is_retried_with_a_higher_epoch(void **state)
     receive_reply(&other, &refusal);
     assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_int_equal(job->ownership.promised.number, 20);
-    assert_in_range(job->takeover.retry_ms, core->self.now_ms + 1000, core->self.now_ms + 2000);
+    assert_int_equal(job->takeover.retry_ms, core->self.now_ms + 1);
 }
 
 static void epoch_increase_from_a_malicious_reply_is_bounded(void **state)
