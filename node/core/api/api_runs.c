@@ -142,16 +142,17 @@ static const char *limit_reason(const struct history_item *due)
     return is_total_limit(due->reason) ? due->reason : "";
 }
 
-// Returns true if a rolling run, which proceeds through the nodes in batches, failed, was resumed by an
-// operator and has assigned a task since. A later task alone proves nothing, because its claim may come from
-// the other side of a partition or from a clock that was ahead. Other kinds of runs are never resumed.
+// Returns true if a rolling run, which proceeds through the nodes in batches, has assigned a task since an
+// operator resumed it or since it began to wait for offline nodes. A later task alone proves nothing, because
+// its claim may come from the other side of a partition or from a clock that was ahead. Other kinds of runs
+// are never resumed.
 static bool was_resumed(const struct api *api, const struct history_item *fanout,
                         const struct history_run *run)
 {
     const struct job *job = jobs_find(api->jobs, fanout->job);
     if (!job || job->spec.fanout_kind != SPREAD_ROLLING || fanout->skip != LEDGER_OPEN ||
         run->status == LEDGER_OK || !history_has_open_attempt(fanout) ||
-        jobs_resumed_ms(job) <= run->ended_ms)
+        (jobs_resumed_ms(job) <= run->ended_ms && reason_code(run->reason) != REASON_ROLLOUT_AWAITS_NODES))
         return false;
     for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
         if (task->run_count && task->runs[task->run_count - 1].claimed_ms > run->ended_ms)
