@@ -20,7 +20,7 @@ LINES = (
     ("help timel", "ine"),
     ("help exit-c", "odes"),
     ("service ins", "tall"),
-    ("notify add phone file:/x --no-", "test"),
+    ("notify add phone file:/x --no-t", "est"),
     ("add x --daily 02:30 --busy rep", "lace"),
     ("add x --busy=rep", "lace"),
     ("--dir node logs ni", "ghtly"),

@@ -132,7 +132,7 @@ class Usability(fleet_case.FleetCase):
         self.assertIn("script has no shebang line", one.run("run", "bare", "--wait", status=fleet.FAILED).stdout)
         self.assertRegex(one.run("run", "crlf-by-shell", "--wait", status=fleet.FAILED).stdout, "exit 127: .* Windows line endings")
         added = one.run("add", "once", "--at", "02:30", "--user", user, "--", crlf)
-        self.assertRegex(added.stdout, r"\nonce .*\nnote  to run it every day: katydid set once --daily 02:30\n$")
+        self.assertRegex(added.stdout, r"\nonce .*\nlate .* within 1 hour .*\nnote  to run it every day: katydid set once --daily 02:30\n$")
         self.assertIn("Windows line endings", added.stderr)
         renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
         self.assertIn("well duplicates fine and is not in the files", renamed.stderr)

@@ -163,6 +163,8 @@ jobs:
         for setting, why in settings.items():
             self.assertRegex(output, rf"{setting}\n    -> not carried over: .*{why}")
         self.assertIn("0 3 * * * true\n    -> not carried over: CRON_TZ=Mars/Olympus", output)
+        self.assertIn("0 4 * * * true\n    -> not carried over: the command would run without the variable", output)
+        output = self.imported("USER=ann\nCRON_TZ=Mars/Olympus\n0 3 * * * true\nCRON_TZ=UTC\n0 4 * * * true\n")
         self.assertIn("0 4 * * * true\n    -> job here.root.true", output)
         many = "\n".join(f"V{i}=1" for i in range(300)) + "\n0 3 * * * true\n"
         self.assertIn("0 3 * * * true\n    -> not carried over: too many environment variables", self.imported(many))
