@@ -5,6 +5,7 @@
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_view_cache.h"
@@ -66,7 +67,7 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 struct task_item {
     struct node_id target;
     uint32_t attempt;
-    bool is_offline;
+    bool is_offline, may_sleep;
     const char *name; // name of the task's node, or "" for any node
 };
 
@@ -102,8 +103,9 @@ static void add_if_new(struct fanout *fanout, struct task_item item)
     *APPEND(fanout->rest, fanout->rest_count, fanout->rest_capacity) = item;
 }
 
-// Compares tasks for start order: retries first, then by node name. Tasks for offline nodes come last, which
-// gives those nodes time to come back.
+// Compares tasks for start order: retries first, then by node name. Nodes that may sleep follow the others,
+// because they make poor canaries. Tasks for offline nodes come last, which gives those nodes time to come
+// back.
 static int by_start_order(const void *left, const void *right)
 {
     const struct task_item *a = left, *b = right;
@@ -111,6 +113,8 @@ static int by_start_order(const void *left, const void *right)
         return a->is_offline - b->is_offline;
     if ((a->attempt > 1) != (b->attempt > 1))
         return (b->attempt > 1) - (a->attempt > 1);
+    if (a->may_sleep != b->may_sleep)
+        return a->may_sleep - b->may_sleep;
     int order = strcmp(a->name, b->name);
     return order ? order : memcmp(&a->target, &b->target, sizeof a->target);
 }
@@ -144,6 +148,7 @@ static void list_nodes(struct fanout *fanout)
             placement_allows(schedule->jobs, &fanout->key, &node->id))
             add_if_new(fanout, (struct task_item){.target = node->id,
                                                   .name = node->name,
+                                                  .may_sleep = fleet_may_sleep(schedule->fleet, &node->id),
                                                   .is_offline = is_absent(fanout, &node->id)});
     if (fanout->rest_count)
         qsort(fanout->rest, fanout->rest_count, sizeof *fanout->rest, by_start_order);
@@ -338,7 +343,8 @@ static struct reason find_stop_reason(const struct fanout *fanout)
 }
 
 // Checks the nodes that have finished their task. An offline one counts as a failure, since the task may have
-// broken it. Returns false if the rollout was stopped for that, or must wait for a suspect node to answer.
+// broken it. A node that may sleep counts only if it is a canary. Returns false if the rollout was stopped
+// for that, or must wait for a suspect node to answer.
 static bool check_finished_nodes(struct fanout *fanout)
 {
     const struct fleet *fleet = fanout->schedule->fleet;
@@ -349,6 +355,8 @@ static bool check_finished_nodes(struct fanout *fanout)
         const struct node_id *node = &task->key.target;
         if (!rollout_is_watched(row_of(fanout), task) || fleet_is_expelled(fleet, node) ||
             node_id_equal(node, &fanout->schedule->self->id))
+            continue;
+        if (fleet_may_sleep(fleet, node) && !rollout_is_canary(table, task, fanout->parts.canary_count))
             continue;
         if (!fleet_is_offline(fleet, node)) {
             is_certain &= fleet_state_of(fleet, node) == FLEET_ALIVE;
@@ -381,6 +389,14 @@ static void await_nodes(struct fanout *fanout)
     claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
 }
 
+static bool is_in_blackout(const struct job *job, int64_t at_ms)
+{
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (blackout_event_end_ms(&job->triggers[i], at_ms))
+            return true;
+    return blackout_explain(job, at_ms).packed[0];
+}
+
 static void advance_rollout(struct fanout *fanout)
 {
     const struct rollout *rollout = &fanout->rollout;
@@ -393,6 +409,9 @@ static void advance_rollout(struct fanout *fanout)
     }
     if ((fanout->parts.wait_ms && wall_ms < next_ms) || (ended && wall_ms <= ended->ended_ms) ||
         !check_finished_nodes(fanout))
+        return;
+    // A node returns at a time that nobody chose, so its task waits even if an operator began the rollout
+    if (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms))
         return;
     if (!fanout->rest[0].is_offline)
         claim_tasks(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));

@@ -328,3 +328,28 @@ bool scenario_all_owned(struct sim *sim, void *count)
     }
     return owned == wanted;
 }
+
+static void ignore_reply(const struct control_reply *reply, void *context)
+{
+    (void)reply;
+    (void)context;
+}
+
+void scenario_allow_sleep(struct sim_node *node)
+{
+    static const struct label labels[] = {{"all", "yes"}, {"may-sleep", "yes"}};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct node_record record = {.node_key = node->identity->signer.key,
+                                 .labels = {labels, COUNT_OF(labels)},
+                                 .weight = 100,
+                                 .serial = 2,
+                                 .authority_number = 1};
+    memcpy(record.name, node->identity->name, sizeof record.name);
+    memset(record.salt, (int)node->index + 1, sizeof record.salt);
+    node_record_encode(&record, &body);
+    (void)envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &envelope);
+    const struct bytes bytes = buffer_view(&envelope);
+    scenario_request(node,
+                     &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
+                     ignore_reply, NULL);
+}

@@ -37,6 +37,7 @@ struct hash scenario_pause(struct sim_node *node, const char *name);
 void scenario_resume(struct sim_node *node, const char *name);
 void scenario_delete(struct sim_node *node, const char *name);
 void scenario_expel(struct sim_node *at, const struct sim_node *node); // once per fleet
+void scenario_allow_sleep(struct sim_node *node);                      // labels the node `may-sleep`
 void scenario_run_now(struct sim_node *node, const char *name);
 void scenario_cancel(struct sim_node *node, const char *name);
 

@@ -370,36 +370,11 @@ static void short_outage_causes_one_alert_for_all_missed_runs(void **state)
     scenario_end(sim);
 }
 
-static void ignore(const struct control_reply *reply, void *context)
-{
-    (void)reply;
-    (void)context;
-}
-
-static void allow_sleep(struct sim_node *node)
-{
-    static const struct label labels[] = {{"all", "yes"}, {"may-sleep", "yes"}};
-    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
-    struct node_record record = {.node_key = node->identity->signer.key,
-                                 .labels = {labels, COUNT_OF(labels)},
-                                 .weight = 100,
-                                 .serial = 2,
-                                 .authority_number = 1};
-    memcpy(record.name, node->identity->name, sizeof record.name);
-    memset(record.salt, (int)node->index + 1, sizeof record.salt);
-    node_record_encode(&record, &body);
-    (void)envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &envelope);
-    const struct bytes bytes = buffer_view(&envelope);
-    scenario_request(node,
-                     &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
-                     ignore, NULL);
-}
-
 static void node_that_may_sleep_is_reported_only_for_real_failures(void **state)
 {
     (void)state;
     struct sim *sim = begin(3, NULL);
-    allow_sleep(sim->nodes[1]);
+    scenario_allow_sleep(sim->nodes[1]);
     define_pinned(sim);
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "hourly",
                                                      .node = "n2",

@@ -258,6 +258,48 @@ static void pause_holds_back_the_task_of_a_returning_node(void **state)
     scenario_end(sim);
 }
 
+static void blackout_holds_back_the_task_of_a_returning_node(void **state)
+{
+    (void)state;
+    for (int by_event = 0; by_event < 2; by_event++) {
+        struct sim *sim = begin(3, (struct sim_job){.parts = CAREFUL,
+                                                    .waits = by_event ? &ON_DEPLOY : NULL,
+                                                    .blackout_minute = 10,
+                                                    .blackout_ms = MINUTES(10)});
+        sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, SECONDS(20));
+        if (by_event)
+            emit(sim, HOURS(1));
+        scenario_until(sim, "2026-09-22 10:12:00");
+        sim_node_switch_on(sim->nodes[2]);
+        scenario_until(sim, "2026-09-22 10:19:55");
+        assert_int_equal(starts_on(sim, 2), 0);
+        sim_run(sim, MINUTES(1));
+        assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+        scenario_end(sim);
+    }
+}
+
+static void nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries(void **state)
+{
+    (void)state;
+    for (size_t sleeper_count = 2; sleeper_count <= 3; sleeper_count++) {
+        struct sim *sim = begin(3, (struct sim_job){.parts = CAREFUL});
+        for (size_t i = 0; i < sleeper_count; i++)
+            scenario_allow_sleep(sim->nodes[i]);
+        scenario_until(sim, sleeper_count == 3 ? "2026-09-22 10:01:10" : "2026-09-22 10:02:10");
+        assert_int_equal(starts_on(sim, 0), 1);
+        assert_int_equal(starts_on(sim, 1), 0);
+        sim_node_power_cut(sim->nodes[0]);
+        sim_run(sim, MINUTES(4));
+        if (sleeper_count == 3)
+            assert_run(sim, LEDGER_FAILED, REASON_ROLLOUT_NODE_DIED);
+        else
+            assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +312,8 @@ int main(void)
         cmocka_unit_test(long_lived_events_fire_once_although_newer_runs_fill_the_memory),
         cmocka_unit_test(wait_for_a_node_ends_with_the_event_a_cancellation_or_a_later_rollout),
         cmocka_unit_test(pause_holds_back_the_task_of_a_returning_node),
+        cmocka_unit_test(blackout_holds_back_the_task_of_a_returning_node),
+        cmocka_unit_test(nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
