@@ -44,6 +44,8 @@
     ROW(UPSTREAM_ARRIVED_LATE, OTHER, \
         "the result of {upstream:job} arrived {late:duration} after it ended, beyond the catch-up window") \
     ROW(UPSTREAM_EXPIRED, OTHER, "no node could start it within the catch-up window after {upstream:job} ended") \
+    ROW(JOIN_GIVEN_UP, OTHER, \
+        "gave up waiting for {upstream:job}, because {limit:number} later runs are waiting too") \
     ROW(RATE_WAITING, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
         "runs wait or expire (--rate)") \

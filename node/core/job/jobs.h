@@ -49,9 +49,12 @@ struct trigger_join {
     struct trigger *window; // owned; NULL if the results are matched by root
     bool is_recalled;       // the disk queries have finished
     uint64_t first_query, last_query;
-    size_t query_count;    // queries in progress
-    struct hash fired[16]; // causes of the job's latest runs on disk
+    size_t query_count;     // queries in progress
+    struct hash fired[128]; // causes of the job's latest runs on disk
     size_t fired_count;
+    size_t read_count;        // records that were read to fill `fired`
+    int64_t read_ms;          // wall time at which the oldest of them was written
+    bool has_excess;          // some open keys are to be given up
     uint64_t offered;         // fingerprint of the nodes that were last offered the pinned results
     int64_t since_ms, due_ms; // as in struct joins_wait; since_ms is 0 if the join is not waiting
     uint8_t awaited;          // index of the upstream job that it waits for
@@ -59,7 +62,8 @@ struct trigger_join {
 
 // Run-time state of one trigger of a job.
 struct trigger_state {
-    uint16_t trigger; // index in the definition
+    uint16_t trigger;  // index in the definition
+    int64_t behind_ms; // the latest due time that had to wait because the job was catching up, or 0
     // Interval between due times if one claim covers several of them, or 0 if each is claimed on its own
     uint32_t block_step_ms;
     int64_t end_period_ms;     // delay from a run's end to the next due time (fixed_delay.h), or 0 if unused

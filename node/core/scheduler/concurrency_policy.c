@@ -47,9 +47,8 @@ static bool has_delayed_run(const struct schedule *schedule, const struct job *j
     return false;
 }
 
-// Returns true while the job works off due times that passed during an outage, on any node. With `catch_up:
-// all`, the runs that had to wait for those belong to the backlog too, unless the job takes so long that it
-// would never shrink.
+// Returns true while the job works off due times that passed during an outage, on any node. The runs that
+// had to wait for those belong to the backlog too, unless the job takes so long that it would never shrink.
 static bool is_catching_up(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
@@ -59,13 +58,16 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     const bool has_waiting = count_before(job, pending) > 0;
     if (has_waiting && !runs_all) // the waiting run stands for all later due times
         return false;
-    if (runs_all && calendar && (has_waiting || has_delayed_run(schedule, job)) &&
-        (int64_t)job->outcomes.estimate.mean_ms < due_period_ms(calendar, pending->key.due_ms))
+    const bool can_shrink =
+        calendar && (int64_t)job->outcomes.estimate.mean_ms < due_period_ms(calendar, pending->key.due_ms);
+    if (runs_all && can_shrink && (has_waiting || has_delayed_run(schedule, job)))
         return true;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->status == LEDGER_OPEN && due->attempt_count && !jobs_is_task(job, &due->key.target) &&
-            start_time_is_caught_up(&due->key, due->attempts[0].claimed_ms))
+            (start_time_is_caught_up(&due->key, due->attempts[0].claimed_ms) ||
+             (can_shrink && due->key.due_ms &&
+              due->key.due_ms == job->triggers[pending->key.trigger].behind_ms)))
             return true;
         if (attempts_find_fanout(due) && rollout_awaits_nodes(due)) // a node that returned runs its task
             return true;
@@ -132,6 +134,9 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
                                                                    : REASON_CONST(BUSY_RUNNING));
         return START_NEVER;
     }
+    if (pending->cause == FRAME_SCHEDULED && pending->key.trigger < job->trigger_count &&
+        is_catching_up(schedule, job, pending))
+        job->triggers[pending->key.trigger].behind_ms = pending->key.due_ms;
     pending->cause = FRAME_QUEUED;
     return START_LATER;
 }

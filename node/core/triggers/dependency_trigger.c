@@ -144,6 +144,23 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     rate_scan_finish(&scan);
 }
 
+void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    const struct trigger_join *join = job->triggers[trigger].join;
+    size_t count = 0;
+    if (!join || !join->has_excess || !schedule_can_claim(schedule, job))
+        return;
+    AUTO_FREE struct joins_excess *excess = joins_list_excess(schedule->sources, job, trigger, &count);
+    for (size_t i = 0; i < count; i++) {
+        const char *awaited = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[excess[i].awaited];
+        const struct reason reason = reason_make(REASON_JOIN_GIVEN_UP, awaited, JOINS_OPEN_MAX);
+        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &excess[i].cause);
+        const struct ledger_skip skip = {
+            .count = 1, .status = LEDGER_MISSED, .reason = reason.packed, .root = excess[i].root};
+        schedule_write_skip(schedule, job, &key, 0, &skip);
+    }
+}
+
 void dependency_trigger_tick(struct schedule *schedule)
 {
     if (!completions_has_pending(schedule->sources))

@@ -6,6 +6,8 @@
 #ifndef NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
 #define NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
 
+#include <stdint.h>
+
 struct job;
 struct schedule;
 
@@ -14,5 +16,7 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job);
 // Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);
+// Records the runs of a join that have waited beyond the limits of open_joins.h as missed.
+void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

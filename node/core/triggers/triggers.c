@@ -35,6 +35,7 @@ static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t tr
         return;
     case DEFINITION_AFTER:
         rate_tick(schedule, job, trigger);
+        dependency_trigger_give_up(schedule, job, trigger);
         return;
     default:
         return;

@@ -51,6 +51,7 @@ struct completions_item {
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
+    uint64_t open_for;      // one hashed bit per join that is known not to have run for this result
     bool is_pinned;         // a join needs the item, so it is not evicted (open_joins.h)
     bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };

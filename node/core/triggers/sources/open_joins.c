@@ -21,6 +21,7 @@
 enum {
     UPDATE_MS = 10 * 1000,
     RECENT_MS = 3600 * 1000, // a restart loads the runs that results up to this age have triggered
+    SYNC_MS = 600 * 1000,    // time for a new replica to receive the earlier runs of a join
     QUERY_COUNT_MAX = 64, // no further join starts reading from disk while this many queries are in progress
 };
 
@@ -36,6 +37,9 @@ struct group { // the first result of each upstream job for one key
     struct upstream_key key;
     struct completions_item *first[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
+    bool is_open;
+    bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
+    bool is_excess;
 };
 
 // Orders the newest key first, and the results of one key by their end.
@@ -134,22 +138,30 @@ static bool is_manual(const struct group *group)
     return true;
 }
 
-static void note_wait(const struct trigger_sources *sources, const struct job *job,
-                      const struct upstream_trigger *of, const struct group *group)
+// Finds an upstream job from which the group can expect a result. Returns false if there is none.
+static bool find_awaited(const struct trigger_sources *sources, const struct job *job,
+                         const struct upstream_trigger *of, const struct group *group, uint8_t *ret_index)
 {
-    struct trigger_join *join = job->triggers[of->index].join;
-    const int64_t since_ms = opened_ms(group);
-    if (is_manual(group) || since_ms <= stamp_wall_ms(job->spec.since))
-        return;
+    if (is_manual(group) || opened_ms(group) <= stamp_wall_ms(job->spec.since))
+        return false;
     for (size_t i = 0; i < of->trigger->job_count; i++) {
         const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
         if (group->first[i] || !upstream || time_of(group) <= stamp_wall_ms(upstream->spec.since))
             continue;
-        join->awaited = (uint8_t)i;
-        join->since_ms = since_ms;
-        join->due_ms = of->window ? group->key.end_ms : since_ms;
-        return;
+        *ret_index = (uint8_t)i;
+        return true;
     }
+    return false;
+}
+
+static void note_wait(const struct trigger_sources *sources, const struct job *job,
+                      const struct upstream_trigger *of, const struct group *group)
+{
+    struct trigger_join *join = job->triggers[of->index].join;
+    if (!find_awaited(sources, job, of, group, &join->awaited))
+        return;
+    join->since_ms = opened_ms(group);
+    join->due_ms = of->window ? group->key.end_ms : join->since_ms;
 }
 
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret)
@@ -190,21 +202,73 @@ static bool is_offered(const struct trigger_sources *sources, const struct job *
            (!job->spec.is_per_node || node_id_equal(&item->signer, &sources->self->id));
 }
 
-// Offers the results of the newest keys to the join's owner and replicas, if those have changed. A node that
-// has just started waits, so that peers which start with it read these results from their own disks first.
+static bool is_replica(const struct job *job)
+{
+    return job->evidence.replica_ms || job->ownership.role == OWNER_STATE_OWNER;
+}
+
+// Offers the results of the open and the newest keys to the join's owner and replicas, if those have changed.
+// A node that has just started waits, so that peers which start with it read these results from their own
+// disks first.
 static void offer(struct trigger_sources *sources, const struct job *job, struct trigger_join *join,
                   const struct group *groups, size_t count)
 {
-    const struct completions_item *items[JOINS_NEWEST_COUNT * LIMIT_UPSTREAM_COUNT_MAX];
+    AUTO_FREE const struct completions_item **items =
+        base_alloc(count * LIMIT_UPSTREAM_COUNT_MAX + 1, sizeof *items);
     size_t item_count = 0;
     if (!join->is_recalled || sources->self->now_ms - sources->self->booted_ms < UPDATE_MS)
         return;
-    for (size_t i = 0; i < MIN_OF(count, (size_t)JOINS_NEWEST_COUNT); i++)
-        for (size_t k = 0; k < LIMIT_UPSTREAM_COUNT_MAX; k++)
+    for (size_t i = 0, open_count = 0; i < count; open_count += groups[i++].is_open) {
+        // Other nodes have the results of some upstream jobs only, so that every key looks open to them
+        const bool is_needed = i < JOINS_NEWEST_COUNT || groups[i].is_certain ||
+                               (groups[i].is_open && is_replica(job) && open_count < JOINS_OPEN_MAX);
+        for (size_t k = 0; is_needed && k < LIMIT_UPSTREAM_COUNT_MAX; k++)
             if (is_offered(sources, job, groups[i].first[k]))
                 items[item_count++] = groups[i].first[k];
+    }
     if (item_count)
         completions_hand_over(sources, job, items, item_count, &join->offered);
+}
+
+// Returns the wall time since which this node has every run of the join in memory, or INT64_MAX.
+static int64_t known_since_ms(const struct self *self, const struct job *job, const struct trigger_join *join)
+{
+    const int64_t replica_for_ms =
+        (int64_t)(self->now_ms - MAX_OF(job->evidence.replica_ms, self->booted_ms));
+    int64_t since_ms = INT64_MAX;
+    if (!is_replica(job) || !join->is_recalled)
+        return INT64_MAX;
+    if (job->attempts.count < JOBS_SETTLED_KEEP_COUNT)
+        since_ms = join->read_count < COUNT_OF(join->fired) ? 0 : join->read_ms;
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (job->attempts.items[i].settled_ms)
+            since_ms = MIN_OF(since_ms, job->attempts.items[i].settled_ms);
+    return MAX_OF(since_ms, replica_for_ms < SYNC_MS ? self->wall_ms - replica_for_ms : 0);
+}
+
+// Decides for each group whether it is open, and remembers in its results if that is certain.
+static void classify(const struct trigger_sources *sources, const struct job *job,
+                     const struct upstream_trigger *of, struct group *groups, size_t count)
+{
+    const int64_t known_ms = known_since_ms(sources->self, job, job->triggers[of->index].join);
+    const uint64_t bit = UINT64_C(1) << (job_hash_of(job->name, job->incarnation).b[0] + of->index) % 64;
+    size_t open_count = 0;
+    for (struct group *group = groups; group < groups + count; group++) {
+        uint8_t awaited = 0;
+        bool was_certain = false;
+        for (size_t k = 0; k < of->trigger->job_count; k++)
+            was_certain |= group->first[k] && group->first[k]->open_for & bit;
+        group->is_open = group->count < of->trigger->job_count && !has_run(sources, job, of, group);
+        group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
+                            find_awaited(sources, job, of, group, &awaited);
+        open_count += group->is_open;
+        const bool is_recent = opened_ms(group) > sources->self->wall_ms - RECENT_MS;
+        group->is_excess = open_count > (is_recent ? JOINS_BURST_MAX : JOINS_OPEN_MAX);
+        const uint64_t kept = group->is_certain && is_replica(job) ? bit : 0;
+        for (size_t k = 0; k < of->trigger->job_count; k++)
+            if (group->first[k])
+                group->first[k]->open_for = (group->first[k]->open_for & ~bit) | kept;
+    }
 }
 
 static void update_join(struct trigger_sources *sources, const struct job *job, uint16_t trigger)
@@ -216,19 +280,47 @@ static void update_join(struct trigger_sources *sources, const struct job *job, 
     AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
     const size_t count = list_groups(&of, &view, groups);
     size_t open_count = 0;
+    classify(sources, job, &of, groups, count);
     join->since_ms = 0;
+    join->has_excess = false;
     for (size_t i = 0; i < count; i++) {
-        bool is_open = groups[i].count < of.trigger->job_count && !has_run(sources, job, &of, &groups[i]);
-        if (is_open && open_count == i && join->is_recalled)
-            note_wait(sources, job, &of, &groups[i]);
-        open_count += is_open;
-        if (i >= JOINS_NEWEST_COUNT && (!is_open || open_count > JOINS_OPEN_MAX))
+        const struct group *group = &groups[i];
+        if (group->is_open && open_count == i && join->is_recalled)
+            note_wait(sources, job, &of, group);
+        open_count += group->is_open;
+        join->has_excess |= group->is_certain && group->is_excess;
+        // The owner gives up the excess within seconds. The bound protects a node whose owner does not.
+        const size_t open_max = group->is_certain ? 2 * JOINS_BURST_MAX : JOINS_OPEN_MAX;
+        if (i >= JOINS_NEWEST_COUNT && (!group->is_open || open_count > open_max))
             continue;
         for (size_t k = 0; k < of.trigger->job_count; k++)
-            if (groups[i].first[k])
-                groups[i].first[k]->is_pinned = true;
+            if (group->first[k])
+                group->first[k]->is_pinned = true;
     }
     offer(sources, job, join, groups, count);
+}
+
+struct joins_excess *joins_list_excess(struct trigger_sources *sources, const struct job *job,
+                                       uint16_t trigger, size_t *ret_count)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    completions_view_init(&view, sources, job);
+    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
+    AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
+    const size_t count = list_groups(&of, &view, groups);
+    struct joins_excess *list = base_alloc(count + 1, sizeof *list);
+    size_t found = 0;
+    classify(sources, job, &of, groups, count);
+    for (size_t i = count; i-- > 0;) {
+        if (!groups[i].is_certain || !groups[i].is_excess ||
+            !find_awaited(sources, job, &of, &groups[i], &list[found].awaited))
+            continue;
+        list[found].cause = upstream_join_cause(&of, &groups[i].key);
+        list[found++].root = groups[i].key.root;
+    }
+    job->triggers[trigger].join->has_excess = false;
+    *ret_count = found;
+    return list;
 }
 
 void joins_update(struct trigger_sources *sources)
@@ -324,10 +416,12 @@ static const struct completions_downstream *find_reader(struct trigger_sources *
     return NULL;
 }
 
-static void note_fired(const struct completions_downstream *reader, const struct ledger_occurrence *run)
+static void note_fired(const struct completions_downstream *reader, const struct event_row *row)
 {
+    const struct ledger_occurrence *run = row_occurrence(row);
     const struct job *job = reader->job;
     struct trigger_join *join = job->triggers[reader->trigger].join;
+    join->read_ms = join->read_count++ ? MIN_OF(join->read_ms, row_written_ms(row)) : row_written_ms(row);
     if (run->incarnation == job->incarnation && run->schedule_version == job->spec.schedule_version &&
         run->trigger == reader->trigger && join->fired_count < COUNT_OF(join->fired) &&
         !joins_has_fired(job, reader->trigger, &run->cause))
@@ -343,7 +437,7 @@ void joins_row(struct trigger_sources *sources, uint64_t query, const struct eve
         fleet_is_expelled(sources->fleet, &row->signer))
         return;
     if (strcmp(row_job(row), reader->job->name) == 0) {
-        note_fired(reader, row_occurrence(row));
+        note_fired(reader, row);
         return;
     }
     completions_add(sources, row);

@@ -10,18 +10,24 @@
 //
 // The results of the newest complete keys are kept too. They show that the key was completed long ago, so
 // that a further result with that key does not start the job again.
+//
+// Beyond JOINS_OPEN_MAX open keys, the owner gives up the oldest and records each as missed. A key can also
+// look open because its other results and its run have left memory. Only keys that a replica has seen open
+// while it knew all of the join's runs are therefore recorded.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
+#include "proto/record/ledger_records.h"
 
 struct event_row;
 struct job;
 struct trigger_sources;
 
 enum {
-    JOINS_OPEN_MAX = 64,    // open keys per trigger whose results are pinned; the newest are preferred
+    JOINS_OPEN_MAX = 64,    // open keys per trigger that wait without a time limit; the newest are preferred
+    JOINS_BURST_MAX = 1024, // open keys per trigger, including those that wait for an hour only
     JOINS_NEWEST_COUNT = 4, // the newest keys, open or not, whose results are pinned and offered
 };
 
@@ -45,6 +51,17 @@ struct joins_wait {
 // oldest key since the last complete one is reported. Keys that only manual runs have opened are ignored, and
 // so are those from before the join or the awaited job had its present schedule. Takes constant time.
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
+
+struct joins_excess { // an open key that is to be given up
+    struct hash cause;
+    struct ledger_root root;
+    uint8_t awaited; // index of an upstream job that has no result for it
+};
+
+// Returns the open keys beyond the limits, which stay pinned until the job has a record for each. The caller
+// must free the list.
+struct joins_excess *joins_list_excess(struct trigger_sources *sources, const struct job *job,
+                                       uint16_t trigger, size_t *ret_count);
 
 // Pins the results that joins need, releases all others, and updates what each join waits for.
 void joins_update(struct trigger_sources *sources);

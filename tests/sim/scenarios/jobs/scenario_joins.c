@@ -202,6 +202,92 @@ static void window_that_was_complete_before_the_join_needs_new_runs(void **state
     scenario_end(sim);
 }
 
+static void count_missed(const struct control_reply *reply, void *count)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_MISSED)
+        *(size_t *)count += (size_t)reply->is.run.count;
+}
+
+static size_t missed_count(struct sim_node *node)
+{
+    size_t count = 0;
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/join", .limit = 500},
+                     count_missed, &count);
+    return count;
+}
+
+static void keys_beyond_the_limit_are_recorded_as_missed(void **state)
+{
+    (void)state;
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct sim *sim = scenario_begin(8, 1, "2026-09-22 10:00:30");
+        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+        sim_run(sim, MINUTES(2 * JOINS_OPEN_MAX));
+        assert_int_equal(missed_count(sim->nodes[0]), 0);
+        if (restarts)
+            restart(sim->nodes[0]);
+        sim_run(sim, MINUTES(20));
+        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MAX);
+        scenario_end(sim);
+    }
+}
+
+// The results of a key leave memory one by one, and after the join's run for it.
+static void completed_keys_are_never_recorded_as_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(9, 1, "2026-09-22 10:00:30");
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(10)});
+    define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"for=500000"}});
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+    sim_run(sim, HOURS(38));
+    restart(sim->nodes[0]);
+    sim_run(sim, HOURS(2));
+    assert_int_equal(missed_count(sim->nodes[0]), 0);
+    scenario_end(sim);
+}
+
+static void later_owner_gets_all_open_keys(void **state)
+{
+    (void)state;
+    static const char *const NAMES[] = {"n1", "n2", "n3", "n4", "n5"};
+    const int64_t first_ms = scenario_time("2026-09-22 10:01:00");
+    const struct definition_trigger by_minute = {.kind = DEFINITION_AFTER,
+                                                 .jobs = BOTH,
+                                                 .job_count = 2,
+                                                 .all = true,
+                                                 .period_ms = MINUTES(1),
+                                                 .anchor_ms = first_ms};
+    struct sim *sim = scenario_begin(7, COUNT_OF(NAMES), "2026-09-22 10:00:30");
+    struct core *core = sim->nodes[0]->core;
+    struct sim_job b = {.name = "b", .every_ms = MINUTES(1), .work = {"exit=1"}};
+    struct sim_job join = {.name = "join", .waits = &by_minute};
+    struct owner_rank rank;
+    size_t other = 0;
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(1)});
+    define(sim, b);
+    sim_run(sim, SECONDS(5));
+    owner_rank(&core->jobs, jobs_find(&core->jobs, "main/a"), NULL, 0, &rank);
+    while (node_id_is_among(&sim->nodes[other]->identity->id, rank.nodes, rank.count))
+        other++;
+    join.node = scenario_owner(sim, "a")->identity->name;
+    define(sim, join);
+    scenario_until(sim, "2026-09-22 10:10:10");
+    join.node = NAMES[other];
+    define(sim, join);
+    b.work[0] = NULL;
+    define(sim, b);
+    sim_run(sim, MINUTES(1));
+    const size_t before = scenario_starts(sim, "join");
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_backfill(sim, "b", first_ms, first_ms)),
+                     SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "join"), before + 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +298,9 @@ int main(void)
         cmocka_unit_test(new_owner_gets_the_results_of_an_open_join),
         cmocka_unit_test(join_on_a_node_without_the_upstream_history_gets_it),
         cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
+        cmocka_unit_test(keys_beyond_the_limit_are_recorded_as_missed),
+        cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
+        cmocka_unit_test(later_owner_gets_all_open_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

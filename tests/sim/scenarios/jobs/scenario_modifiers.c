@@ -131,6 +131,26 @@ static void late_runs_do_not_push_out_the_present_one(void **state)
     scenario_end(sim);
 }
 
+// The run that waited for the late one is itself still running at the next due time.
+static void delay_by_the_last_late_run_is_worked_off_unless_the_job_is_too_slow(void **state)
+{
+    (void)state;
+    for (int is_too_slow = 0; is_too_slow < 2; is_too_slow++) {
+        struct sim *sim = scenario_begin(164, 1, TEN);
+        struct sim_node *node = sim->nodes[0];
+        scenario_define(node, &(struct sim_job){.name = "last",
+                                                .every_ms = MINUTES(5),
+                                                .work = {is_too_slow ? "for=400000" : "for=270000"}});
+        sim_run(sim, MINUTES(4));
+        sim_node_power_cut(node);
+        sim_run(sim, MINUTES(105));
+        sim_node_switch_on(node);
+        sim_run(sim, MINUTES(60) + SECONDS(45));
+        assert_int_equal(scenario_count(node, "last", LEDGER_SKIPPED) > 0, is_too_slow);
+        scenario_end(sim);
+    }
+}
+
 static void only_newest_of_many_missed_runs_are_caught_up(void **state)
 {
     (void)state;
@@ -551,6 +571,7 @@ int main(void)
         cmocka_unit_test(each_node_has_a_jitter_of_its_own),
         cmocka_unit_test(missed_runs_are_caught_up_sequentially),
         cmocka_unit_test(late_runs_do_not_push_out_the_present_one),
+        cmocka_unit_test(delay_by_the_last_late_run_is_worked_off_unless_the_job_is_too_slow),
         cmocka_unit_test(only_newest_of_many_missed_runs_are_caught_up),
         cmocka_unit_test(a_fleet_that_comes_back_does_not_start_everything_at_once),
         cmocka_unit_test(due_times_in_blackout_are_one_range),
