@@ -196,7 +196,7 @@ static void offset(struct wire *wire, struct frame *frame)
 static void batch(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->batch, 1);
-    wire_check(wire, frame->batch <= FRAME_BATCH_ENDED);
+    wire_check(wire, frame->batch <= FRAME_BATCH_KEPT);
 }
 
 static void data(struct wire *wire, struct frame *frame)
@@ -227,6 +227,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_DENIED] = {run, start, rule, reason},
     [FRAME_ENDED] = {run, start, reason, process, end, usage, values},
     [FRAME_FILE_CHANGED] = {start, name, batch},
+    [FRAME_FILE_DROPPED] = {start, reason},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, consumed},
     [FRAME_DRAINED] = {run, consumed},
@@ -236,7 +237,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
     [FRAME_SAVED] = {run, consumed},
-    [FRAME_FILE_SETTLED] = {cause, ok},
+    [FRAME_FILE_SETTLED] = {cause, ok, batch},
     [FRAME_ZONE_REQUEST] = {name},
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {accepts_starts},

@@ -39,6 +39,10 @@ enum frame_kind {
     FRAME_ENDED, // repeated until ENDED_ACK
     // A batch of changed files, repeated until FILE_SETTLED; `start` names the definition, trigger and token
     FRAME_FILE_CHANGED,
+    // An edit has left changed files without a trigger, as `reason` says. Repeated until FILE_SETTLED;
+    // `start`
+    // names the new definition and a token.
+    FRAME_FILE_DROPPED,
     FRAME_WATCH, // status of the file watcher for the trigger in `start`; `reason` is "" if it works
     // Sent to a restarted network process for each run in progress; carries the run's output pipes
     FRAME_RUNNING,
@@ -82,6 +86,7 @@ enum frame_batch { // how far the run for a batch of changed files has come, as 
     FRAME_BATCH_WAITING,
     FRAME_BATCH_STARTED, // an attempt is running, or was lost with the agent
     FRAME_BATCH_ENDED,
+    FRAME_BATCH_KEPT, // settled without a success, and kept for `katydid retry`
 };
 
 // A node's joining, leaving or death, as observed by the node that schedules the job.
@@ -168,7 +173,7 @@ struct frame {
     uint16_t position; // in a PROOF frame: which run is meant, if that item covers several
     // RECORD_ACK: the record was accepted. FILE_SETTLED: the files need no further run.
     bool ok;
-    enum frame_batch batch; // in a FILE_CHANGED frame
+    enum frame_batch batch; // in a FILE_CHANGED frame; in FILE_SETTLED, whether to keep it
     bool is_stopping;       // in the runner's HEARTBEAT: the agent is being stopped
     bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts
     // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the

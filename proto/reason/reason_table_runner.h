@@ -80,6 +80,7 @@
     ROW(BOOT_TOO_SOON, OTHER, \
         "the run is due {delay_ms:number} ms after boot, {early_ms:number} ms from now") \
     ROW(BOOT_NEEDS_NODE, OTHER, "a boot trigger needs a job that runs on one named node or on every node") \
+    ROW(FILES_NOT_KEPT, OTHER, "this node does not have the file list of that run|; `touch` the files to run them again") \
     ROW(FILE_CHANGE_UNSEEN, OTHER, "this node has not seen that file change") \
     ROW(EVENT_NOT_FROM_OPERATOR, OTHER, "the job accepts events from operators only") \
     ROW(EVENT_NOT_FROM_NODE, OTHER, "the job accepts events from nodes only") \
@@ -195,6 +196,7 @@
     ROW(WATCH_DIED, OTHER, "cannot watch {path}: the watcher process keeps dying") \
     ROW(WATCH_NOT_SAVED, OTHER, "cannot save the changes of {path} in the agent's directory: {error}") \
     ROW(WATCH_BACKLOG, OTHER, "changes of {path} are waiting: {count:number} runs for earlier ones are unfinished") \
+    ROW(WATCH_DROPPED, OTHER, "an edit removed the trigger before {count:number} changed files had run: {path}") \
     ROW(WATCH_NEVER_READY, OTHER, \
         "waiting for {path}: open for writing or changing for over {wait:duration}|; see --file-on write") \
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \

@@ -107,10 +107,20 @@ static bool is_context(const char *entry)
                                         "KATYDID_UPSTREAM_RUNS=",
                                         "KATYDID_UPSTREAM_DUE="};
     const char *value = NULL;
+    if (strcmp(entry, RUN_REQUEST_FILES) == 0 || strcmp(entry, RUN_REQUEST_BOOT) == 0)
+        return true;
     for (size_t i = 0; i < COUNT_OF(NAMES) && !value; i++)
         value = text_after(entry, NAMES[i]);
     return value &&
            !value[strspn(value, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/: ")];
+}
+
+bool run_request_has_context(const struct run_request *request, const char *entry)
+{
+    for (size_t i = 0; i < request->context_count; i++)
+        if (strcmp(request->context[i], entry) == 0)
+            return true;
+    return false;
 }
 
 static void check_retry(struct codec *codec, const struct run_request *request)

@@ -78,12 +78,18 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     // are unset.
     struct ledger_root root;
     // "NAME=VALUE" entries for the variables that told that run why it ran, such as KATYDID_DUE. They hold
-    // only names, ids and times.
+    // only names, ids and times. The runner fills in an empty KATYDID_FILE or KATYDID_BOOT itself.
     const char *const *context;
     size_t context_count;
-    const struct node_id *done; // targets of the tasks that have succeeded and are not run again
+    // Targets of the tasks that have succeeded and are not run again; for `spread: N` also their nodes
+    const struct node_id *done;
     size_t done_count;
 };
+
+#define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause
+#define RUN_REQUEST_BOOT  "KATYDID_BOOT=" // context: the present boot
+
+bool run_request_has_context(const struct run_request *request, const char *entry);
 
 struct event_record { // kind 0x50: a custom event
     char namespace_name[NAME_SIZE];

@@ -26,13 +26,20 @@ bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, c
     return !request || node_id_is_among(node, request->targets, request->target_count);
 }
 
-bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task)
+// Returns true if the run repeats one that has already succeeded for `id`, which is a task's target or a
+// node.
+static bool is_done(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *id)
 {
     const struct table_run_request *row =
-        task->trigger == OCCURRENCE_RUN_REQUEST
-            ? table_find_run_request(&jobs->self->table, &(struct record_id){task->cause})
+        key->trigger == OCCURRENCE_RUN_REQUEST
+            ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause})
             : NULL;
-    return row && node_id_is_among(&task->target, row->body.done, row->body.done_count);
+    return row && node_id_is_among(id, row->body.done, row->body.done_count);
+}
+
+bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task)
+{
+    return is_done(jobs, task, &task->target);
 }
 
 static bool is_pinned(const struct attempts_key *key)
@@ -132,6 +139,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .is_second_choice = !is_preferred,
         .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
         .place = rendezvous_draw(&choice->key, &node->rank)};
+    candidate.task_count = is_done(choice->jobs, choice->request->key, id);
     for (size_t i = 0; i < choice->executor_count; i++)
         candidate.task_count += node_id_equal(&choice->executors[i], id);
     for (size_t i = 0; choice->due && i < choice->due->attempt_count; i++) {

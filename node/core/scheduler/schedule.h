@@ -112,8 +112,8 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
 // Tells the runner that the run for a batch of changed files is over. Unless `is_handled`, the runner offers
-// the files again under a new token.
-void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled);
+// the files again under a new token. Otherwise it keeps them for `katydid retry`, unless `is_ok`.
+void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled, bool is_ok);
 
 // --- pending attempts ---
 

@@ -95,7 +95,8 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     assert(is_skip_status(fields->status) && last_ms >= first->due_ms);
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, first);
-    record.root = cause_root(schedule->sources, job, first);
+    if (ledger_root_is_zero(&record.root))
+        record.root = cause_root(schedule->sources, job, first);
     record.last_due_ms = last_ms;
     record.at_ms = schedule->self->wall_ms;
     ledger_writer_apply_skip(schedule->jobs, job, &record);
@@ -134,9 +135,12 @@ static void close_dispatched(struct schedule *schedule, struct job *job, const s
         schedule_close_attempt(schedule, job, attempts_find(&job->attempts, key), dispatched, &result);
 }
 
-void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled)
+void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled, bool is_ok)
 {
-    const struct frame frame = {.kind = FRAME_FILE_SETTLED, .cause = *token, .ok = is_handled};
+    const struct frame frame = {.kind = FRAME_FILE_SETTLED,
+                                .cause = *token,
+                                .ok = is_handled,
+                                .batch = is_ok ? FRAME_BATCH_ENDED : FRAME_BATCH_KEPT};
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
@@ -161,7 +165,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
         return;
     }
     if (drops_files(schedule, job, key, fields))
-        schedule_settle_files(schedule, &key->cause, true);
+        schedule_settle_files(schedule, &key->cause, true, false);
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, key);
     record.root = cause_root(schedule->sources, job, key);

@@ -6,6 +6,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/effect.h"
+#include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
@@ -73,7 +74,8 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
         return;
     if (due || frame->batch != FRAME_BATCH_WAITING)
         schedule_settle_files(schedule, token,
-                              is_handled(jobs_definition(schedule->jobs, job), due, frame->batch));
+                              is_handled(jobs_definition(schedule->jobs, job), due, frame->batch),
+                              due && due->status == LEDGER_OK);
     else if (schedule_fire(schedule, job, frame->start.trigger, token))
         event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
 }
@@ -86,6 +88,24 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
             hash_equal(&job->spec.definition_id, &frame->start.definition) &&
             cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE)
             handle_batch(schedule, job, frame);
+    }
+}
+
+void triggers_on_dropped_files(struct schedule *schedule, const struct frame *frame)
+{
+    const struct hash *token = &frame->start.cause_record;
+    for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
+        struct job *job = schedule->jobs->items[i];
+        if (!job->row || !hash_equal(&job->spec.definition_id, &frame->start.definition))
+            continue;
+        // The trigger belonged to a replaced schedule
+        struct attempts_key key = cause_key(schedule->sources, job, 0, token);
+        key.schedule_version -= key.schedule_version > 1;
+        const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
+        if (!find_run(job, token))
+            schedule_write_skip(schedule, job, &key, 0, &skip);
+        else if (schedule->self->storage != EVENT_STORAGE_FAILED)
+            schedule_settle_files(schedule, token, true, true);
     }
 }
 

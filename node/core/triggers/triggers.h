@@ -54,6 +54,8 @@ void triggers_watch_files(struct schedule *schedule, struct job *job);
 // Handles a file change reported by the runner. No state is kept here, because the runner repeats the report
 // until it receives a START frame for that change.
 void triggers_on_file(struct schedule *schedule, const struct frame *frame);
+// Records as missed the changed files that an edit has left without a trigger.
+void triggers_on_dropped_files(struct schedule *schedule, const struct frame *frame);
 // Handles the runner's report that watching a trigger's files has failed or recovered.
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
 

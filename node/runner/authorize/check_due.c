@@ -184,8 +184,10 @@ int check_due(struct check *check)
     // A schedule stamped in the future was signed with a wrong clock, so treat it as already in effect.
     if (stamp_wall_ms(check->definition.since) > check_wall_ms(check))
         check->definition.since = stamp_of_wall_ms(start->due_ms - 1);
-    if (check_is_manual(check))
-        return verify_manual_run(check);
+    if (check_is_manual(check)) {
+        const int outcome = verify_manual_run(check);
+        return outcome ? outcome : check_repeated_files(check);
+    }
     if (start->trigger >= check->definition.trigger_count)
         return check_deny(check, REASON_TRIGGER_MISSING, start->trigger + 1u);
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];

@@ -46,7 +46,27 @@ static int verify_file(struct check *check, const struct definition_trigger *tri
         return check_deny(check, REASON_FILE_CHANGE_UNSEEN);
     check->event_ms = change->wall_ms;
     check->file_change = change;
+    check->file_path = trigger->path;
     check_use_own_series(check);
+    return 0;
+}
+
+int check_repeated_files(struct check *check)
+{
+    const struct run_request *request = &check->request->request;
+    const struct definition *definition = &check->definition;
+    if (!run_request_has_context(request, RUN_REQUEST_FILES))
+        return 0;
+    for (size_t i = 0; i < definition->trigger_count && !check->file_change; i++) {
+        if (definition->triggers[i].kind != DEFINITION_FILE)
+            continue;
+        check->file_path = definition->triggers[i].path;
+        check->file_change =
+            watchers_find_kept(check->context->watchers, &request->root.cause, definition, check->file_path);
+    }
+    if (!check->file_change)
+        return check_deny(check, REASON_FILES_NOT_KEPT);
+    check->event_ms = check->file_change->wall_ms;
     return 0;
 }
 

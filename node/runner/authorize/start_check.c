@@ -92,7 +92,8 @@ static int rule_definition(struct check *check)
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
     if (!hash_equal(&latest->definition.by.id, &check->start->definition) && !is_listed(check, latest))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);
-    if (rollback_is_paused(latest, check->context->wall_ms))
+    check->is_paused = rollback_is_paused(latest, check->context->wall_ms);
+    if (check->is_paused && !check->context->allows_pause)
         return check_deny(check, REASON_DEFINITION_PAUSED, check->occurrence.job);
     if (definition_find_unmet_need(definition))
         return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));

@@ -61,6 +61,7 @@ struct check_context {
     // tokens left in the bucket that limits the start rate, in thousandths of a token
     uint64_t *tokens;
     uint64_t *tokens_at_ms;
+    bool allows_pause; // for check_eligibility() of a file trigger, which keeps watching during a pause
 };
 
 // The state and results of one authorization check. Valid until check_deinit, provided that `context` does
@@ -92,7 +93,9 @@ struct check {
     // Why the account lookup failed, or 0; the reason code takes the user name as its argument
     enum reason_code user_error;
     bool is_user_pending;                  // the account lookup is still in progress
+    bool is_paused;                        // the job is paused, which `allows_pause` lets pass
     const struct watch_batch *file_change; // changed files that trigger the run, or NULL
+    const char *file_path;                 // the watched path that has them
     struct hash needed;                    // hash of the missing record, after CHECK_NEED
     uint8_t rule;                          // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
@@ -141,6 +144,9 @@ int64_t check_wall_ms(const struct check *check);
 // If the start is for a run request, checks that its signer is authorized (runner rule 2) and merges its
 // arguments and variables into `definition`.
 int check_run_request(struct check *check);
+// Finds the files of the run that a verified request repeats, if it asks for them. They come from the
+// runner's own state, never from the request.
+int check_repeated_files(struct check *check);
 // Adds the job's inputs to the environment in `definition`, or denies the start (runner rule 7).
 int check_inputs(struct check *check);
 // Returns the data of the event that triggers the run, or the data that a manual run passes in its place.

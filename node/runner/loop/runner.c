@@ -396,9 +396,11 @@ static void update_addresses(struct runner *runner)
 static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
 {
     struct check check;
-    const struct check_context context = runner_context(runner);
+    struct check_context context = runner_context(runner);
     const struct frame_start start = {.definition = item->definition, .trigger = item->trigger};
+    context.allows_pause = true; // an edit during the pause must know which changes it drops
     int outcome = check_eligibility(&check, &context, &start);
+    item->is_paused = check.is_paused;
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
     else if (outcome != 0 || check.user_error)

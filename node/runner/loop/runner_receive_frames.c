@@ -174,7 +174,11 @@ static void on_output_saved(struct runner *runner, const struct frame *frame)
 
 static void on_file_settled(struct runner *runner, const struct frame *frame)
 {
-    watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
+    if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
+        watchers_keep(&runner->watchers, &frame->cause);
+    else
+        watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
+    watchers_settle_dropped(&runner->watchers, &frame->cause);
 }
 
 static void on_zone_request(struct runner *runner, const struct frame *frame)

@@ -11,7 +11,8 @@
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
-//     retry   KATYDID_DUE and the variables of `event` and `after`, as the repeated run had them
+//     retry   KATYDID_DUE and the variables of `event`, `after` and `file`, as the repeated run had them;
+//             KATYDID_BOOT of the present boot
 //     member  KATYDID_MEMBER         the node's name
 //             KATYDID_MEMBER_CHANGE  join, leave or dead
 //     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
@@ -94,7 +95,7 @@ static void add_files(struct environment *environment, const struct check *check
     char more[16];
     for (size_t i = 0; i < batch->files.count; i++) {
         buffer_add_text(&files, i ? "\n" : "");
-        add_path(&files, check->definition.triggers[check->start->trigger].path, batch->files.items[i].name);
+        add_path(&files, check->file_path, batch->files.items[i].name);
         buffer_add_text(&changes, i ? "\n" : "");
         buffer_add_text(&changes, definition_file_change_text(batch->files.items[i].kind));
     }
@@ -205,7 +206,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
         environment_set(environment, "KATYDID_MEMBER_CHANGE",
                         member_change_text(check->start->member.change));
     }
-    if (strcmp(run.cause, "boot") == 0) {
+    if (strcmp(run.cause, "boot") == 0 ||
+        (check->request && run_request_has_context(&check->request->request, RUN_REQUEST_BOOT))) {
         hex_encode(check->context->boot, 16, boot);
         environment_set(environment, "KATYDID_BOOT", boot);
     }

@@ -348,6 +348,30 @@ int watch_state_add_batch(struct watch_state *state, const struct hash *token, i
     return commit(state, &entry);
 }
 
+size_t watch_state_count_batches(const struct watch_state *state, enum frame_batch progress)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < state->batch_count; i++)
+        count += state->batches[i].progress == progress;
+    return count;
+}
+
+size_t watch_state_count_waiting(const struct watch_state *state)
+{
+    size_t count = state->pending_count;
+    for (size_t i = 0; i < state->batch_count; i++)
+        count += state->batches[i].progress == FRAME_BATCH_WAITING ? state->batches[i].files.count : 0;
+    return count;
+}
+
+struct hash watch_state_id(const struct watch_state *state)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-watch-state");
+    hasher_add_text(&hasher, state->log.name);
+    return hasher_finish(&hasher);
+}
+
 struct watch_batch *watch_state_find_batch(const struct watch_state *state, const struct hash *token)
 {
     return FIND_BY(state->batches, state->batch_count, token, token);

@@ -61,6 +61,9 @@ void watch_state_encode_known(const struct watch_state *state, struct buffer *ou
 
 // Moves as many pending files as one run can be given into a new batch. There must be some.
 int watch_state_add_batch(struct watch_state *state, const struct hash *token, int64_t wall_ms) WARN_UNUSED;
+size_t watch_state_count_batches(const struct watch_state *state, enum frame_batch progress);
+size_t watch_state_count_waiting(const struct watch_state *state); // changed files whose run has not started
+struct hash watch_state_id(const struct watch_state *state);       // unique, and the same after a restart
 struct watch_batch *watch_state_find_batch(const struct watch_state *state,
                                            const struct hash *token); // or NULL
 int watch_state_set_progress(struct watch_state *state, const struct watch_batch *batch,

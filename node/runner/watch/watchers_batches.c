@@ -47,8 +47,25 @@ static void offer(struct watchers *watchers, const struct watchers_item *item,
     frame.start.cause_record = batch->token;
     frame.batch = batch->progress;
     print_batch(&batch->files, frame.file_change);
-    if (item->is_enabled && batch->is_durable)
+    if (item->is_enabled && !item->is_paused && batch->is_durable && batch->progress != FRAME_BATCH_KEPT)
         child_send(watchers->child, &frame);
+}
+
+static bool is_full(const struct watch_state *state)
+{
+    return state->batch_count - watch_state_count_batches(state, FRAME_BATCH_KEPT) >=
+           WATCHERS_BATCH_COUNT_MAX;
+}
+
+static void report_dropped(struct watchers *watchers, const struct watchers_item *item)
+{
+    const struct watch_state *state = &item->state;
+    struct frame frame = frame_of(item, FRAME_FILE_DROPPED);
+    frame.start.definition = item->dropped_by;
+    frame.start.cause_record = watch_state_id(state);
+    reason_copy(frame.reason, sizeof frame.reason,
+                reason_make(REASON_WATCH_DROPPED, watch_state_count_waiting(state), state->path).packed);
+    child_send(watchers->child, &frame);
 }
 
 // Sends the trigger's status to the network process if it has changed.
@@ -59,7 +76,7 @@ static void report_status(struct watchers *watchers, struct watchers_item *item)
     struct reason reason = {0};
     if (item->is_enabled && item->write_error)
         reason = reason_make(REASON_WATCH_NOT_SAVED, state->path, strerror(-item->write_error));
-    else if (item->is_enabled && state->pending_count && state->batch_count >= WATCHERS_BATCH_COUNT_MAX)
+    else if (item->is_enabled && state->pending_count && is_full(state))
         reason = reason_make(REASON_WATCH_BACKLOG, state->path, WATCHERS_BATCH_COUNT_MAX);
     reason_copy(frame.reason, sizeof frame.reason, reason.packed[0] ? reason.packed : item->problem);
     if (hash_is_zero(&item->definition) || (item->is_reported && strcmp(frame.reason, item->status) == 0))
@@ -74,11 +91,9 @@ static void report_status(struct watchers *watchers, struct watchers_item *item)
 static bool is_batch_due(const struct watchers_item *item, uint64_t now_ms)
 {
     const struct watch_state *state = &item->state;
-    for (size_t i = 0; i < state->batch_count; i++)
-        if (state->batches[i].progress == FRAME_BATCH_WAITING)
-            return false;
-    return item->is_enabled && !item->is_receiving && state->pending_count &&
-           state->batch_count < WATCHERS_BATCH_COUNT_MAX && now_ms >= item->returned_ms &&
+    return item->is_enabled && !item->is_paused && !item->is_receiving && state->pending_count &&
+           !watch_state_count_batches(state, FRAME_BATCH_WAITING) && !is_full(state) &&
+           now_ms >= item->returned_ms &&
            (!item->batched_ms || now_ms - item->batched_ms >= item->throttle_ms);
 }
 
@@ -147,6 +162,8 @@ void watchers_tick(struct watchers *watchers)
         if (!item->state.log.is_syncing)
             watch_state_compact_if_large(&item->state);
         report_status(watchers, item);
+        if (!hash_is_zero(&item->dropped_by))
+            report_dropped(watchers, item);
     }
 }
 
@@ -157,7 +174,7 @@ static const struct watch_batch *find(const struct watchers *watchers, const str
 {
     for (size_t i = 0; i < watchers->count; i++) {
         const struct watch_batch *batch = watch_state_find_batch(&watchers->items[i]->state, token);
-        if (batch && batch->is_durable) {
+        if (batch && batch->is_durable && hash_is_zero(&watchers->items[i]->dropped_by)) {
             *ret_item = watchers->items[i];
             return batch;
         }
@@ -165,8 +182,8 @@ static const struct watch_batch *find(const struct watchers *watchers, const str
     return NULL;
 }
 
-const struct watch_batch *watchers_find(const struct watchers *watchers, const struct hash *token,
-                                        const struct definition *definition, const char *path)
+static const struct watch_batch *find_of_job(const struct watchers *watchers, const struct hash *token,
+                                             const struct definition *definition, const char *path)
 {
     struct watchers_item *item = NULL;
     char job[NAME_JOB_SIZE];
@@ -177,11 +194,41 @@ const struct watch_batch *watchers_find(const struct watchers *watchers, const s
     return is_match ? batch : NULL;
 }
 
-void watchers_set_progress(struct watchers *watchers, const struct hash *token, enum frame_batch progress)
+const struct watch_batch *watchers_find(const struct watchers *watchers, const struct hash *token,
+                                        const struct definition *definition, const char *path)
+{
+    const struct watch_batch *batch = find_of_job(watchers, token, definition, path);
+    return batch && batch->progress != FRAME_BATCH_KEPT ? batch : NULL;
+}
+
+const struct watch_batch *watchers_find_kept(const struct watchers *watchers, const struct hash *token,
+                                             const struct definition *definition, const char *path)
+{
+    const struct watch_batch *batch = find_of_job(watchers, token, definition, path);
+    return batch && batch->progress >= FRAME_BATCH_ENDED ? batch : NULL;
+}
+
+void watchers_keep(struct watchers *watchers, const struct hash *token)
 {
     struct watchers_item *item = NULL;
     const struct watch_batch *batch = find(watchers, token, &item);
     if (!batch)
+        return;
+    struct watch_state *state = &item->state;
+    item->write_error = watch_state_set_progress(state, batch, FRAME_BATCH_KEPT);
+    if (item->write_error || watch_state_count_batches(state, FRAME_BATCH_KEPT) <= WATCHERS_KEPT_COUNT_MAX)
+        return;
+    batch = state->batches;
+    while (batch->progress != FRAME_BATCH_KEPT)
+        batch++;
+    item->write_error = watch_state_settle(state, batch, false);
+}
+
+void watchers_set_progress(struct watchers *watchers, const struct hash *token, enum frame_batch progress)
+{
+    struct watchers_item *item = NULL;
+    const struct watch_batch *batch = find(watchers, token, &item);
+    if (!batch || batch->progress == FRAME_BATCH_KEPT)
         return;
     item->returns = 0;
     item->write_error = watch_state_set_progress(&item->state, batch, progress);
@@ -191,7 +238,7 @@ void watchers_settle(struct watchers *watchers, const struct hash *token, bool i
 {
     struct watchers_item *item = NULL;
     const struct watch_batch *batch = find(watchers, token, &item);
-    if (!batch)
+    if (!batch || batch->progress == FRAME_BATCH_KEPT)
         return;
     // A command that has started is cut off only with its runner. Checking this keeps the network process
     // from repeating a run at will.

@@ -170,6 +170,7 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
             continue;
         item = item ? item : add_new(watchers, definition, i);
         item->definition = *id;
+        item->dropped_by = (struct hash){{0}};
         item->trigger = (uint16_t)i;
         item->is_enabled = false; // until the new definition has been authorized
         item->retry_ms = item->returned_ms = 0;
@@ -191,14 +192,26 @@ bool watchers_register(struct watchers *watchers, const struct hash *definition)
         if (hash_equal(&item->definition, definition)) {
             item->is_reported = false; // the network process may have restarted and lost the status
             has_some = true;
+        } else if (is_of_job(item, &decoded) && watch_state_count_waiting(&item->state)) {
+            watchers_disable(item, REASON_NONE, "");
+            item->definition = (struct hash){{0}};
+            item->dropped_by = *definition;
         } else if (is_of_job(item, &decoded)) {
-            if (item->state.pending_count)
-                process_log(EFFECT_WARNING, "job %s no longer watches %s: %zu changed files there get no run",
-                            item->state.job, item->state.path, item->state.pending_count);
             delete_item(watchers, i);
         }
     }
     return has_some;
+}
+
+void watchers_settle_dropped(struct watchers *watchers, const struct hash *token)
+{
+    for (size_t i = watchers->count; i-- > 0;) {
+        if (hash_is_zero(&watchers->items[i]->dropped_by))
+            continue;
+        const struct hash id = watch_state_id(&watchers->items[i]->state);
+        if (hash_equal(&id, token))
+            delete_item(watchers, i);
+    }
 }
 
 static bool is_job_deleted(const struct watchers *watchers, const struct watch_state *state)

@@ -25,6 +25,7 @@
 enum {
     WATCHERS_COUNT_MAX = 64,        // watcher processes
     WATCHERS_BATCH_COUNT_MAX = 128, // batches of one trigger whose runs are in progress or await a retry
+    WATCHERS_KEPT_COUNT_MAX = 32,   // batches of one trigger that are kept for `katydid retry`
     WATCHERS_RETRY_MS_MIN = 1000,
     WATCHERS_RETRY_MS_MAX = 300 * 1000,
     WATCHERS_STABLE_MS = 60 * 1000, // if a watcher ran this long before it died, its restart delay is reset
@@ -36,10 +37,13 @@ enum {
 struct watchers_item { // one file trigger of one job
     struct watch_state state;
     struct hash definition; // the job's current definition, or zero if it has not been received yet
+    // The current definition if it no longer has this trigger, otherwise zero. `definition` is then zero.
+    struct hash dropped_by;
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;
     bool is_enabled; // the job may run here
+    bool is_paused;  // changes are collected, but not handed out
 
     pid_t pid;             // watcher process, or 0 if none is running
     int output;            // read end of the watcher's pipe, or -1
@@ -77,7 +81,8 @@ void watchers_init(struct watchers *watchers, struct verified_records *verified,
 int watchers_open(struct watchers *watchers, int directory) WARN_UNUSED;
 void watchers_deinit(struct watchers *watchers); // kills all watchers
 // Registers the file triggers of a definition that was just accepted. Each continues the job's state for the
-// same path, if there is one. The job's other states are deleted. Returns false if it has no file trigger.
+// same path, if there is one. The job's other states are deleted, once the changes that wait in them have a
+// record. Returns false if it has no file trigger.
 bool watchers_register(struct watchers *watchers, const struct hash *definition);
 void watchers_read(struct watchers *watchers); // call when `ready` is readable
 // Deletes the states of deleted jobs. Ends the watchers of replaced definitions; all of them if
@@ -90,6 +95,8 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
 // Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
 // looked up, or is REASON_NONE.
 void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user);
+// Deletes the state whose dropped changes were reported under `token`, if there is one.
+void watchers_settle_dropped(struct watchers *watchers, const struct hash *token);
 bool watchers_has(const struct watchers *watchers, pid_t pid);
 // Call for every reaped child, to detect that a watcher has exited.
 void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms);
@@ -109,6 +116,11 @@ const struct watch_batch *watchers_find(const struct watchers *watchers, const s
 void watchers_set_progress(struct watchers *watchers, const struct hash *token, enum frame_batch progress);
 // Removes a batch. Unless `is_handled`, its files are offered again, in a batch with a new token.
 void watchers_settle(struct watchers *watchers, const struct hash *token, bool is_handled, uint64_t now_ms);
+// Settles a batch as handled, but keeps its files for watchers_find_kept. Removes the oldest such batch.
+void watchers_keep(struct watchers *watchers, const struct hash *token);
+// Like watchers_find, for a run that is to be repeated. The files must not be due for another run anyway.
+const struct watch_batch *watchers_find_kept(const struct watchers *watchers, const struct hash *token,
+                                             const struct definition *definition, const char *path);
 // Copies a file name for display, replacing unprintable bytes with '?'.
 void watchers_print_name(const char *name, char out[WATCHERS_NAME_SIZE]);
 

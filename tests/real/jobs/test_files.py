@@ -160,9 +160,11 @@ class Files(fleet_case.FleetCase):
         os.kill(pid, 9)  # the watcher must be restarted
         fleet.wait_until(lambda: any(other != pid for other, _ in self.watchers()), 20, "a new watch")
         self.one.run("pause", "ingest")
-        fleet.wait_until(lambda: not self.watchers(), 20, "no watch of a paused job")
+        self.write("during-the-pause")
+        time.sleep(3)
+        self.assertEqual((len(self.watchers()), self.one.runs("ingest")), (1, []))
         self.one.run("resume", "ingest")
-        self.wait_watched("ingest")
+        self.assertEqual(self.outputs("ingest", 1), [f"file create {self.folder}/during-the-pause"])
         self.one.run("rm", "ingest")
         fleet.wait_until(lambda: not self.watchers(), 20, "no watch of a deleted job")
 

@@ -67,6 +67,23 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("rm", "ingest")
         fleet.wait_until(lambda: not self.state(), 20, "the state is deleted with the job")
 
+    def test_files_of_a_replaced_or_removed_trigger_are_recorded_as_missed(self):
+        self.add()
+        self.one.run("pause", "ingest")
+        other = self.fleet.path("other")
+        os.mkdir(other, 0o755)
+        missed = lambda: [row["reason_code"] for row in self.one.ended("ingest", "missed")]
+        for count, edit in enumerate((("--file", other), ("--unset", "file", "--every", "30d")), 1):
+            before = self.state()
+            self.write("a" * 250)
+            fleet.wait_until(lambda: self.state()[0][0] > before[0][0] + 250, 20, "the change is saved")
+            self.one.run("set", "ingest", *edit)
+            fleet.wait_until(lambda: missed() == ["watch_dropped"] * count, 20, "the change is recorded")
+            fleet.wait_until(lambda: len(self.state()) == 2 - count, 20, "the old state is deleted")
+            self.folder = other
+        self.one.run("resume", "ingest")
+        self.one.run("status", status=1)
+
     def test_run_that_waits_for_a_slot(self):
         self.one.add("other", "--event", "never", "--on-lost", "report", "--shell", self.until_gate)
         self.one.run("run", "other")
