@@ -61,6 +61,7 @@ static const struct command_option GRAPH[] = {
 static const struct command_option RETRY[] = {
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
     {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
+    {"on", "NODE", .help = "for a job with --spread all: repeat only the task of this node"},
     {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
 };
 
@@ -161,9 +162,9 @@ static const struct command COMMANDS[] = {
                        "times an hour."),
     COMMAND("retry", commands_retry, "RUN|JOB", 1, 1, "repeat a failed run and continue its chain",
             .example = "retry 41aa --chain", COMMAND_OPTIONS(RETRY),
-            .details =
-                "Runs the job as it is defined now, with the old run's due time, event data, arguments and "
-                "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
+            .details = "Runs the job as it is defined now, with the old run's due time, event data, files, "
+                       "arguments and "
+                       "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
     COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
             .example = "cancel 41aa"),
 };

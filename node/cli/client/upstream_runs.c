@@ -54,13 +54,15 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                      const struct upstream_key *key, struct upstream_run *best)
 {
     const bool fits = upstream_fits(of->trigger, row->status);
-    if (row->is_task || !has_key(row, key) ||
-        !upstream_is_named(of->trigger, of->downstream, row->job, false) ||
-        (best->is_found && (best->fits != fits ? best->fits : best->listed_ms >= row->due_ms)))
+    if (!has_key(row, key) || !upstream_is_named(of->trigger, of->downstream, row->job, false) ||
+        (best->is_found && (best->is_task != row->is_task ? best->is_task
+                            : best->fits != fits          ? best->fits
+                                                          : best->listed_ms >= row->due_ms)))
         return;
     const bool has_due_time = hash_is_zero(&row->root.cause) && row->root.time_ms == row->due_ms;
     *best = (struct upstream_run){.is_found = true,
                                   .fits = fits,
+                                  .is_task = row->is_task,
                                   .status = row->status,
                                   .run = row->has_run && row->count <= 1 ? row->run : (struct run_id){{0}},
                                   .listed_ms = row->due_ms,
@@ -103,8 +105,12 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
         struct control_reply reply;
         snprintf(ret->items[i].job, NAME_JOB_SIZE, "%s", trigger->jobs[i]);
         request_runs(client, is_named ? trigger->jobs[i] : "", query->until_ms, ROW_COUNT_MAX);
-        while (client_next(client, CONTROL_REPLY_RUN, &reply))
-            consider(&of, &reply.is.run, &ret->key, &ret->items[i]);
+        while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+            const struct control_run *row = &reply.is.run;
+            ret->has_node_runs |= row->is_per_node && row->is_task && has_key(row, &ret->key);
+            if (!row->is_task || (row->is_per_node && query->node && strcmp(row->node, query->node) == 0))
+                consider(&of, row, &ret->key, &ret->items[i]);
+        }
         ret->is_complete &= ret->items[i].fits;
     }
     trigger_free(window);

@@ -9,6 +9,7 @@ struct upstream_run {
     char job[NAME_JOB_SIZE];
     bool is_found;             // the job has a run with the key; the fields below are unset otherwise
     bool fits;                 // that run has ended with the outcome that the trigger needs
+    bool is_task;              // it is the task of the query's node
     enum ledger_status status; // LEDGER_OPEN if it has not ended
     struct run_id run;         // zero if it never started
     int64_t listed_ms;         // the time under which the history lists it
@@ -22,7 +23,8 @@ struct upstream_runs {
     // One item per upstream job for a join, and one item in all for other triggers
     struct upstream_run items[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
-    bool is_complete; // every item fits
+    bool is_complete;   // every item fits
+    bool has_node_runs; // some upstream job runs on every node
 };
 
 struct upstream_runs_query {
@@ -31,6 +33,7 @@ struct upstream_runs_query {
     // A run with this root decides the key. If NULL, the latest run of any of a join's upstream jobs does.
     const struct ledger_root *root;
     int64_t until_ms; // later runs are ignored
+    const char *node; // for a job on every node: this node's task stands for an upstream run on every node
 };
 
 // Finds each upstream job's latest run with the key, preferring one that fits. A failed query counts as no

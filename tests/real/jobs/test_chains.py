@@ -1,5 +1,6 @@
 # test_chains.py - joins as the command line chooses and explains them, `retry`, `run --chain` and `graph`.
 import os
+import time
 
 import fleet
 import fleet_case
@@ -77,26 +78,58 @@ class OneNode(fleet_case.FleetCase):
         first = self.node.ask("run", "build", "--wait", "--chain", status=fleet.FAILED)
         self.assertEqual(outcomes(first), {"test": "failed", "ship": None})
         failed = first["chain"][0]["run"]
+        self.assertIn(f"output: id={first['run']}", self.node.run("why", "build").stdout)
+        self.assertIn(f"input from build.id: ID={first['run']}", self.node.run("why", "test").stdout)
         self.node.run("run", "build", "--chain", status=fleet.FAILED)  # a later chain must not be mixed in
         self.node.run("retry", failed, "--wait", status=fleet.FAILED)
         self.mend()
         second = self.node.ask("retry", "test", "--chain")  # repeats the retry
         self.assertEqual(outcomes(second), {"ship": "ok"})
         self.assertEqual(self.node.run("logs", second["run"]).stdout, self.node.run("logs", failed).stdout)
+        given = self.node.run("logs", failed).stdout.split()[0]
+        self.assertEqual([(item["name"], item["value"], item["from"]) for item in self.node.ask("why", "test")["inputs"]],
+                         [("ID", given, "build.id")])
         self.assertIn("succeeded", self.node.run("retry", second["run"], status=fleet.FAILED).stderr)
 
     def test_retry_has_the_old_event_data_and_arguments(self):
         self.node.add("deploy", "--event", "push", "--shell",
                       f'echo "$1 $KATYDID_EVENT $KATYDID_EVENT_FROM $KATYDID_EVENT_DATA $KATYDID_DUE"; test -e {self.mended}')
-        self.node.run("emit", "push", "--data", "v 42")
+        self.node.run("emit", "push", "--data", "v 42", "--expires", "4s")
+        expired = time.monotonic() + 4
         by_event = fleet.wait_until(lambda: self.node.ended("deploy", "failed"), 20, "deploy failed")[0]["run"]
         self.mend()
+        fleet.wait_until(lambda: time.monotonic() > expired, 20, "the event has expired")
+        self.node.stop()  # a restarted agent loads no expired event
+        self.node.start()
         again = self.node.ask("retry", by_event, "--wait")["run"]
         self.assertEqual(self.node.run("logs", again).stdout, self.node.run("logs", by_event).stdout)
         os.remove(self.mended)
         self.node.run("run", "deploy", "--wait", "--", "word", status=fleet.FAILED)
         self.mend()
         self.assertIn("word", self.node.run("logs", self.node.ask("retry", "deploy", "--wait")["run"]).stdout)
+
+    def test_retry_has_the_old_files_and_continues_their_chain(self):
+        folder = self.fleet.path("in")
+        os.mkdir(folder, 0o755)
+        self.node.add("ingest", "--file", folder, "--quiet-for", "100ms", "--node", self.node.name, "--shell",
+                      f'echo "$KATYDID_FILE $KATYDID_FILE_CHANGE $KATYDID_DUE"; test -e {self.mended}')
+        self.node.add("index", "--after", "ingest", "--", "true")
+        for count, name in enumerate(("it's $a", "later"), 1):
+            os.mknod(os.path.join(folder, name))
+            fleet.wait_until(lambda: len(self.node.ended("ingest", "failed")) == count, 20, "ingest failed")
+        failed = min(self.node.ended("ingest", "failed"), key=lambda row: row["started"])["run"]
+        self.node.run("set", "ingest", "--quiet-for", "200ms")
+        self.node.stop()
+        self.node.start()
+        self.node.run("retry", failed, "--wait", status=fleet.FAILED)
+        self.mend()
+        again = self.node.ask("retry", "ingest", "--chain")
+        self.assertEqual(outcomes(again), {"index": "ok"})
+        self.assertIn("it's $a", self.node.run("logs", failed).stdout)
+        self.assertEqual(self.node.run("logs", again["run"]).stdout, self.node.run("logs", failed).stdout)
+        self.node.run("set", "ingest", "--file", self.fleet.path("elsewhere"))
+        self.node.run("retry", failed, "--wait", status=fleet.FAILED)
+        self.assertEqual([row["reason_code"] for row in self.node.ended("ingest", "denied")], ["files_not_kept"])
 
 
 class ThreeNodes(three_nodes.ThreeNodeCase):
@@ -115,6 +148,38 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
             self.assertEqual(outcomes(self.nodes[2].ask("retry", name, "--chain")), {f"after-{name}": "ok"})
         with open(seen) as tasks:
             self.assertEqual(tasks.read().split(), ["shards-1", "all-bert"])
+
+    def test_retry_on_several_nodes_avoids_those_that_succeeded(self):
+        node, seen = self.nodes[0], self.fleet.path("spread")
+        names = sorted(other.name for other in self.nodes)
+        for bad in names:
+            node.add(f"each-{bad}", "--every", "30d", "--spread", "3", "--shell",
+                     f"echo $KATYDID_NODE >> {seen}; test $KATYDID_NODE != {bad} -o $KATYDID_CAUSE = retry")
+            self.owner_of(f"each-{bad}")
+            node.run("run", f"each-{bad}", "--wait", status=fleet.FAILED)
+            os.remove(seen)
+            node.run("retry", f"each-{bad}", "--wait")
+            with open(seen) as tasks:
+                self.assertEqual(tasks.read().split(), [bad])
+
+    def test_retry_on_every_node_has_the_inputs_of_that_node(self):
+        node, seen = self.nodes[0], self.fleet.path("inputs")
+        good, *bad = (other.name for other in self.nodes)
+        node.add("snap", "--every", "30d", "--spread", "all", "--shell", 'echo "at=$KATYDID_NODE" >> "$KATYDID_OUTPUT"')
+        node.add("copy", "--after", "snap", "--spread", "all", "--input", "AT=snap.at", "--shell",
+                 f"test $KATYDID_NODE = {good} || {{ test $KATYDID_CAUSE = retry && echo $AT >> {seen}; }}")
+        for other in self.nodes:
+            fleet.wait_until(lambda: any(job["name"] == "copy" for job in other.ask("jobs")), 20, "the job has arrived")
+        node.run("run", "snap", "--wait")
+        ended = lambda: [task for task in node.ask("why", "copy")["parts"] if task["outcome"]]
+        fleet.wait_until(lambda: len(ended()) == 3, 20, "all tasks have ended")
+        why = node.ask("why", "copy")
+        self.assertEqual({item["node"]: item["value"] for item in why["inputs"]}, {name: name for name in (good, *bad)})
+        self.assertIn("--on NODE", node.run("retry", why["parts"][0]["run"], status=fleet.FAILED).stderr)
+        for name in bad:
+            node.run("retry", why["parts"][0]["run"], "--on", name, "--wait")
+        with open(seen) as tasks:
+            self.assertEqual(tasks.read().split(), bad)
 
 
 if __name__ == "__main__":

@@ -99,6 +99,15 @@ class Boots(fleet_case.FleetCase):
         rows = sorted(self.node.ended("hello"), key=lambda row: row["started"])
         return [self.node.run("logs", row["run"], "--raw").stdout.strip() for row in rows]
 
+    def test_retry_of_a_boot_run(self):
+        self.node = self.fleet.first_node()
+        self.node.add("hello", "--boot", "--spread", "all", "--shell", "echo $KATYDID_BOOT; test $KATYDID_CAUSE = retry")
+        self.node.stop()
+        self.boot(1)
+        fleet.wait_until(lambda: self.node.ended("hello", "failed"), 30, "the job failed")
+        self.node.run("retry", "hello", "--wait")
+        self.assertEqual(self.reported(), [f"000000000000400080{1:014}"] * 2)
+
     def test_a_boot_job_runs_once_for_each_boot_of_the_machine(self):
         self.node = self.fleet.first_node()
         self.node.add("hello", "--boot", "--spread", "all", "--shell", "echo $KATYDID_CAUSE $KATYDID_BOOT")

@@ -13,6 +13,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/history/why_values.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/json_output.h"
@@ -181,7 +182,7 @@ static void find_join(struct client *client, int64_t at_ms, struct inquiry *inqu
     for (size_t i = 0; i < definition->trigger_count && (!inquiry->join.count || inquiry->join.is_complete);
          i++)
         if (definition->triggers[i].kind == DEFINITION_AFTER && definition->triggers[i].all)
-            upstream_runs_find(client, &(struct upstream_runs_query){definition, i, NULL, at_ms},
+            upstream_runs_find(client, &(struct upstream_runs_query){definition, i, NULL, at_ms, NULL},
                                &inquiry->join);
 }
 
@@ -340,7 +341,7 @@ static void print_screen(const struct inquiry *inquiry)
         grid_print(&inquiry->grid, stdout);
 }
 
-static void print_document(struct inquiry *inquiry, const struct control_reply *end)
+static json_t *build_document(struct inquiry *inquiry, const struct control_reply *end)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_WHY, .is.why = inquiry->why};
     const struct reason upstream = describe_upstream(&inquiry->upstream);
@@ -356,7 +357,7 @@ static void print_document(struct inquiry *inquiry, const struct control_reply *
     json_object_set_new(object, "story", json_incref(inquiry->events));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
-    document_print(object);
+    return object;
 }
 
 static void find_last_line(const struct client *client, struct inquiry *inquiry)
@@ -378,6 +379,17 @@ static void find_queue_entry(const struct client *client, struct inquiry *inquir
         return;
     inquiry->queued = reason_make(REASON_QUEUED, queue_row_sentence(inquiry->entry, clock_wall_ms()).text);
     why->reason = inquiry->queued.packed;
+}
+
+// Returns the id of the run or, since a run on every node has none, of one of its tasks. May return NULL.
+static const struct run_id *find_run_id(const struct inquiry *inquiry)
+{
+    if (inquiry->why.is_due && inquiry->why.has_run)
+        return &inquiry->why.run;
+    for (size_t i = 0; i < inquiry->tasks.count; i++)
+        if (inquiry->tasks.rows[i].has_run)
+            return &inquiry->tasks.rows[i].run;
+    return NULL;
 }
 
 static int query_and_print(struct client *client, const struct control_request *request,
@@ -408,11 +420,19 @@ static int query_and_print(struct client *client, const struct control_request *
         inquiry->upstream.is_found = false;
     if (inquiry->why.is_due && inquiry->has_time)
         inquiry->join.count = 0;
-    if (inquiry->is_json)
-        print_document(inquiry, &client->end);
-    else
+    json_t *document = inquiry->is_json ? build_document(inquiry, &client->end) : json_object();
+    if (!inquiry->is_json)
         print_screen(inquiry);
-    return client_end(client);
+    const int status = client_end(client);
+    // This comes last, because further requests invalidate the strings of `why`
+    why_values_add(client, inquiry->definition, find_run_id(inquiry), document);
+    if (inquiry->is_json) {
+        document_print(document);
+    } else {
+        why_values_print(document);
+        json_decref(document);
+    }
+    return status;
 }
 
 static int read_time(const struct command_line *line, struct inquiry *inquiry, int64_t *ret_ms)

@@ -4,7 +4,9 @@
 // its trigger may have expired: the event's data, the overrides of a manual run, and the upstream runs and
 // values.
 #include "crdt/scope_match.h"
+#include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
+#include "node/cli/client/result_fields.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/client/verified_nodes.h"
@@ -14,25 +16,25 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/row_accessors.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { RECORD_RUN_COUNT = 32 }; // runs whose records are fetched to find those of one run
-
 struct repeat {
     struct session session;
     struct arena arena;
     struct task_rows runs, tasks;
     const struct control_run *run; // the run to repeat
+    const char *typed;             // how the user named it
     const char *job;               // its short name
+    const char *node;              // for a job on every node: the only node that is to run it, or NULL
     struct run_request request;
     const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
     const char *variables[LIMIT_INPUT_COUNT_MAX];
     struct node_id targets[LIMIT_TARGET_COUNT_MAX], done[LIMIT_TARGET_COUNT_MAX];
+    size_t target_count;
 };
 
 static void repeat_deinit(struct repeat *repeat)
@@ -63,6 +65,9 @@ static int find_run(struct repeat *repeat, const char *typed)
                             ref.run[0] ? "called" : "of", typed);
     const struct control_run *run = repeat->run = repeat->runs.rows;
     repeat->job = name_short_job(run->job);
+    repeat->typed = run->has_run
+                        ? arena_text_format(&repeat->arena, "%s", print_hex(&run->run, RUN_ID_SIZE).text)
+                        : typed;
     if (run->status == LEDGER_OPEN)
         return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel`",
                              repeat->job);
@@ -74,41 +79,6 @@ static int find_run(struct repeat *repeat, const char *typed)
             "%s has not run for %llu due times; use `katydid run %s --from TIME --until TIME`", repeat->job,
             (unsigned long long)run->count, repeat->job);
     return COMMAND_DONE;
-}
-
-// Returns a field of the stored results of one run, copied to the arena: the values of the attempt `run` if
-// that is not NULL, and otherwise the record that caused the run with this `cause`.
-static struct bytes fetch_field(struct repeat *repeat, const struct control_request *request,
-                                const struct run_id *run, const struct hash *cause)
-{
-    struct client *client = &repeat->session.client;
-    struct control_reply reply;
-    struct bytes found = {0};
-    client_send(client, request);
-    while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
-        CLEANUP(arena_deinit) struct arena arena = {0};
-        struct envelope envelope;
-        struct row_list list;
-        if (envelope_parse(reply.is.record, &envelope) || envelope.kind != ENVELOPE_RESULT ||
-            row_list_decode(&envelope, &arena, &list))
-            continue;
-        for (const struct ledger_result *result = list.results; result < list.results + list.count;
-             result++) {
-            const struct bytes field = run ? result->values : result->cause_record;
-            if (found.size || !field.size ||
-                !(run ? run_id_equal(&result->run, run) : hash_equal(&result->occurrence.cause, cause)))
-                continue;
-            found = bytes_of(memcpy(arena_alloc(&repeat->arena, field.size, 1), field.data, field.size),
-                             field.size);
-        }
-    }
-    return found;
-}
-
-static struct control_request records_until(const char *job, int64_t until_ms)
-{
-    return (struct control_request){
-        .kind = CONTROL_BACKUP, .job = job, .until_ms = until_ms, .limit = RECORD_RUN_COUNT};
 }
 
 static void add_context(struct repeat *repeat, const char *name, const char *value)
@@ -185,9 +155,10 @@ static int copy_request(struct repeat *repeat, struct bytes record)
 static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstream)
 {
     const struct definition *definition = &repeat->session.view.signed_.definition;
-    const struct control_request request = records_until(upstream->job, upstream->listed_ms);
-    const struct bytes values =
-        definition->input_count ? fetch_field(repeat, &request, &upstream->run, NULL) : (struct bytes){0};
+    const struct result_query query = {upstream->job, upstream->listed_ms, .run = &upstream->run};
+    const struct bytes values = definition->input_count
+                                    ? result_fetch_field(&repeat->session.client, &query, &repeat->arena)
+                                    : (struct bytes){0};
     for (size_t i = 0; i < definition->input_count; i++) {
         const struct definition_input *input = &definition->inputs[i];
         struct bytes value;
@@ -209,11 +180,16 @@ static int copy_upstream(struct repeat *repeat)
                                         "KATYDID_UPSTREAM_RUNS", "KATYDID_UPSTREAM_DUE"};
     const struct control_run *run = repeat->run;
     const struct upstream_runs_query query = {&repeat->session.view.signed_.definition, run->trigger,
-                                              &run->root, MAX_OF(run->due_ms, run->ended_ms)};
+                                              &run->root, MAX_OF(run->due_ms, run->ended_ms), repeat->node};
     const char *words[COUNT_OF(NAMES)] = {0};
     struct upstream_runs upstream;
     int64_t ended_ms = 0;
     upstream_runs_find(&repeat->session.client, &query, &upstream);
+    if (upstream.has_node_runs && !repeat->node && query.definition->spread == DEFINITION_SPREAD_ALL &&
+        query.definition->input_count)
+        return print_failure("each node of %s has its own inputs; repeat one node at a time with "
+                             "`katydid retry %s --on NODE`",
+                             repeat->job, repeat->typed);
     if (!upstream.is_complete)
         return print_failure(
             "the upstream runs of that run of %s are not in the history of any reachable node; "
@@ -238,49 +214,123 @@ static int copy_upstream(struct repeat *repeat)
     return COMMAND_DONE;
 }
 
+// The files are named only on the node that saw them change. Its runner keeps the list, and finds it by the
+// run's root.
+static int ask_for_files(struct repeat *repeat)
+{
+    const struct control_run *run = repeat->run;
+    if (!repeat->tasks.count && (run->status == LEDGER_MISSED || run->status == LEDGER_DENIED))
+        return print_failure("that run of %s never started, so its files get a new run by themselves; "
+                             "`katydid runs %s` shows it",
+                             repeat->job, repeat->job);
+    repeat->context[repeat->request.context_count++] = RUN_REQUEST_FILES;
+    return COMMAND_DONE;
+}
+
+// Says what to do instead for a run whose event, request or member change is not stored.
+static int refuse(const struct repeat *repeat, const struct definition_trigger *trigger)
+{
+    const struct control_run *run = repeat->run;
+    const char *job = repeat->job;
+    if (run->trigger == OCCURRENCE_RUN_REQUEST && !hash_equal(&run->root.cause, &run->cause))
+        return print_failure("that retry of %s never reached a node; find the run that it was to repeat with "
+                             "`katydid runs %s --failed`, and give its id to `katydid retry`",
+                             job, job);
+    if (run->trigger == OCCURRENCE_RUN_REQUEST)
+        return print_failure("that manual run of %s never reached a node, so its options are not stored; "
+                             "give `katydid run %s` again with the same options",
+                             job, job);
+    if (trigger && trigger->kind == DEFINITION_EVENT)
+        return print_failure("that run of %s never reached a node, so its event is not stored; "
+                             "use `katydid run %s --data DATA`, or `katydid emit` for all jobs of the event",
+                             job, job);
+    if (trigger && trigger->kind == DEFINITION_MEMBER)
+        return print_failure(
+            "the member change of that run of %s is not stored; `katydid why %s` shows it, and "
+            "`katydid run %s` runs the job without KATYDID_MEMBER",
+            job, job, job);
+    return print_failure("what triggered that run of %s is not stored, or the trigger has been edited; "
+                         "`katydid run %s` starts a new chain, and `touch` hands over a watched file again",
+                         job, job);
+}
+
 static int copy_cause(struct repeat *repeat)
 {
     const struct control_run *run = repeat->run;
     const struct definition *definition = &repeat->session.view.signed_.definition;
-    const bool is_known = run->trigger_text[0] && run->trigger < definition->trigger_count;
-    if (is_known && definition->triggers[run->trigger].kind == DEFINITION_AFTER)
+    const struct definition_trigger *trigger =
+        run->trigger_text[0] && run->trigger < definition->trigger_count ? &definition->triggers[run->trigger]
+                                                                         : NULL;
+    if (trigger && trigger->kind == DEFINITION_AFTER)
         return copy_upstream(repeat);
+    if (trigger && trigger->kind == DEFINITION_FILE)
+        return ask_for_files(repeat);
+    if (trigger && trigger->kind == DEFINITION_BOOT) {
+        repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
+        return COMMAND_DONE;
+    }
     if (run->trigger != OCCURRENCE_RUN_REQUEST && hash_is_zero(&run->root.cause) &&
         run->root.time_ms == run->due_ms) {
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
     }
-    const struct control_request request = records_until(run->job, MAX_OF(run->due_ms, run->ended_ms));
-    const struct bytes record = fetch_field(repeat, &request, NULL, &run->cause);
+    const struct result_query query = {run->job, MAX_OF(run->due_ms, run->ended_ms), .cause = &run->cause};
+    const struct bytes record = result_fetch_field(&repeat->session.client, &query, &repeat->arena);
     if (record.size)
         return run->trigger == OCCURRENCE_RUN_REQUEST ? copy_request(repeat, record)
                                                       : copy_event(repeat, record);
-    return print_failure("that run of %s cannot be repeated, because what triggered it is not stored; "
-                         "`katydid run %s` starts a new chain",
-                         repeat->job, repeat->job);
+    // An edit of the schedule hides which trigger it was. The runner knows whether it has files for the run.
+    if (!trigger && run->trigger != OCCURRENCE_RUN_REQUEST && run->has_run && !run->root.time_ms &&
+        hash_equal(&run->root.cause, &run->cause) && due_count_kind(definition, DEFINITION_FILE))
+        return ask_for_files(repeat);
+    return refuse(repeat, trigger);
 }
 
-// Leaves out the tasks that succeeded. The nodes of a per-node job decide for themselves, so the others are
-// named.
+static int add_id(const struct repeat *repeat, struct node_id *ids, size_t *count, const struct node_id *id)
+{
+    if (*count == LIMIT_TARGET_COUNT_MAX)
+        return print_failure(
+            "more than %d tasks and nodes of %s would have to be named; use `katydid run %s`",
+            LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
+    ids[(*count)++] = *id;
+    return COMMAND_DONE;
+}
+
+// The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
+// the one called `only`.
+static int choose_nodes(struct repeat *repeat, const char *only)
+{
+    const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
+    size_t count = 0;
+    for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
+        if (row->status == LEDGER_OK || node_id_is_zero(&row->target) ||
+            (only && strcmp(row->node, only) != 0))
+            continue;
+        RETURN_IF_ERROR(add_id(repeat, repeat->targets, &count, &row->target));
+        repeat->node = count == 1 ? row->node : NULL;
+    }
+    if (only && !count)
+        return print_failure("that run of %s has no unsuccessful task on %s", repeat->job, only);
+    repeat->target_count = count;
+    return COMMAND_DONE;
+}
+
+// Leaves out the tasks that succeeded. With `spread: N`, their nodes must not get another task either.
 static int choose_tasks(struct repeat *repeat)
 {
-    const bool is_per_node = repeat->session.view.signed_.definition.spread == DEFINITION_SPREAD_ALL;
+    const bool needs_nodes = repeat->session.view.signed_.definition.fanout.kind == SPREAD_NODES;
     struct run_request *request = &repeat->request;
-    size_t count = is_per_node ? 0 : request->done_count;
-    for (const struct control_run *task = repeat->tasks.rows;
-         task && task < repeat->tasks.rows + repeat->tasks.count; task++) {
-        if ((task->status == LEDGER_OK) == is_per_node)
+    if (needs_nodes)
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+    for (size_t i = 0; i < repeat->tasks.count; i++) {
+        const struct control_run *task = &repeat->tasks.rows[i];
+        if (task->status != LEDGER_OK)
             continue;
-        if (count == LIMIT_TARGET_COUNT_MAX)
-            return print_failure("more than %d tasks of %s would have to be named; use `katydid run %s`",
-                                 LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
-        (is_per_node ? repeat->targets : repeat->done)[count++] = task->target;
-    }
-    if (!is_per_node) {
-        request->done_count = count;
-    } else if (count) {
-        request->targets = repeat->targets;
-        request->target_count = count;
+        RETURN_IF_ERROR(add_id(repeat, repeat->done, &request->done_count, &task->target));
+        for (const struct directory_node *node = NULL;
+             needs_nodes && (node = directory_next(&repeat->session.directory, node));)
+            if (!node->is_revoked && strcmp(node->name, task->node) == 0)
+                RETURN_IF_ERROR(add_id(repeat, repeat->done, &request->done_count, &node->id));
     }
     return COMMAND_DONE;
 }
@@ -300,8 +350,18 @@ int commands_retry(const struct command_line *line)
     request->context = repeat.context;
     request->variables = repeat.variables;
     request->done = repeat.done;
+    const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    if (!is_per_node && command_line_has(line, "on"))
+        return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat.job);
+    if (is_per_node)
+        RETURN_IF_ERROR(choose_nodes(&repeat, command_line_find(line, "on")));
     RETURN_IF_ERROR(copy_cause(&repeat));
-    RETURN_IF_ERROR(choose_tasks(&repeat));
+    if (!is_per_node)
+        RETURN_IF_ERROR(choose_tasks(&repeat));
+    if (repeat.target_count) {
+        request->targets = repeat.targets;
+        request->target_count = repeat.target_count;
+    }
     if (run_request_override_size(request) > RUN_REQUEST_OVERRIDE_SIZE_MAX)
         return print_failure("the inputs of %s total more than %d bytes, which a retry cannot pass",
                              repeat.job, RUN_REQUEST_OVERRIDE_SIZE_MAX);
