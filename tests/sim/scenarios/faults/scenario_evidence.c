@@ -430,11 +430,13 @@ static void change_while_open(enum change change, bool has_run)
     for_each(sim, has_run ? 0 : 14, sim_node_switch_on);
     sim_run(sim, MINUTES(10));
     const bool is_missed = !has_run && change >= CHANGE_SCHEDULE;
-    assert_int_equal(sim->check->start_count, has_run ? start_count : is_missed ? 0 : 1 + 3 + 4);
+    // The node that was off gets its task of the rollout when it returns, unless the job was deleted
+    const bool lacks_task = has_run && change == CHANGE_RECREATE;
+    assert_int_equal(start_count, has_run ? 1 + 3 + 3 : 0);
+    assert_int_equal(sim->check->start_count, is_missed ? 0 : 1 + 3 + 4 - lacks_task);
     const struct rows rows = rows_of(sim->nodes[1], "");
     assert_int_equal(rows.by_status[LEDGER_OPEN] + rows.by_status[LEDGER_LOST], 0);
-    // The rollout could not reach the node that was off, so its task and the run count as missed
-    assert_int_equal(rows.by_status[LEDGER_MISSED], has_run ? 2 : is_missed ? COUNT_OF(jobs) : 0);
+    assert_int_equal(rows.by_status[LEDGER_MISSED], is_missed ? COUNT_OF(jobs) : lacks_task);
     scenario_end(sim);
 }
 
