@@ -6,6 +6,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/run/output_log.h"
 #include "node/core/scheduler/exit_policy.h"
@@ -15,10 +16,13 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
@@ -101,13 +105,17 @@ void orphans_on_job(struct schedule *schedule, const struct job *job)
     }
 }
 
-// Returns the job that a definition record belongs to, or NULL if the job is not in memory.
-static struct job *job_of_record(const struct schedule *schedule, const struct table_record *record)
+// Returns the definition record of the frame's run and writes its job's name, or returns NULL.
+static const struct table_record *find_definition(const struct schedule *schedule, const struct frame *frame,
+                                                  char ret_name[NAME_JOB_SIZE])
 {
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){frame->start.definition});
+    if (!record || record->kind != TABLE_RECORD_DEFINITION)
+        return NULL;
     const struct table_job_key key = table_job_get_key(record->job);
-    char name[NAME_JOB_SIZE];
-    name_join_job(key.namespace_name, key.name, name);
-    return jobs_find(schedule->jobs, name);
+    name_join_job(key.namespace_name, key.name, ret_name);
+    return record;
 }
 
 // Returns the attempt with this run id and the key of its occurrence, or NULL if the job has no such attempt.
@@ -128,10 +136,9 @@ static const struct attempt *find_attempt(const struct job *job, const struct ru
 // are searched only if this node does not have that definition, for example because the disk was full.
 static struct job *find_job(const struct schedule *schedule, const struct frame *frame)
 {
-    const struct table_record *record =
-        table_find_record(&schedule->self->table, &(struct record_id){frame->start.definition});
-    if (record && record->kind == TABLE_RECORD_DEFINITION)
-        return job_of_record(schedule, record);
+    char name[NAME_JOB_SIZE];
+    if (find_definition(schedule, frame, name))
+        return jobs_find(schedule->jobs, name);
     struct attempts_key key;
     for (size_t i = 0; i < schedule->jobs->count; i++)
         if (find_attempt(schedule->jobs->items[i], &frame->run, &key))
@@ -214,14 +221,48 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     return run;
 }
 
+// Records a run of a deleted job as lost, so that its claim does not stay open. A restart does not load such
+// a job, and without it the exit code cannot be judged.
+static void close_deleted(struct schedule *schedule, const struct frame *frame, const char *reason)
+{
+    char name[NAME_JOB_SIZE];
+    const struct table_record *record = find_definition(schedule, frame, name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    struct attempts_key key;
+    if (!record)
+        return;
+    table_record_definition(record, &arena, &definition);
+    const struct job stand_in = {.name = name,
+                                 .incarnation = record->incarnation,
+                                 .spec.schedule_version = definition.schedule_version};
+    if (!find_key(schedule, &stand_in, frame, &key))
+        return;
+    const struct ledger_result result = {.occurrence = jobs_occurrence(&stand_in, &key),
+                                         .run = frame->run,
+                                         .attempt = frame->start.attempt,
+                                         .status = LEDGER_LOST,
+                                         .reason = reason,
+                                         .started_ms = frame->started_ms,
+                                         .ended_ms = MAX_OF(frame->ended_ms, frame->started_ms),
+                                         .exit_code = -1,
+                                         .count = 1,
+                                         .generation = frame->start.generation,
+                                         .definition = frame->start.definition};
+    ledger_writer_write_result(schedule->ledger, &result);
+}
+
 void orphans_discard(struct schedule *schedule, const struct frame *frame)
 {
     struct attempts_key key;
     char run[2 * RUN_ID_SIZE + 1];
     const struct job *job = find_job(schedule, frame);
     hex_encode(frame->run.b, RUN_ID_SIZE, run);
-    if (!job || !find_attempt(job, &frame->run, &key))
-        event_log_add(schedule->self, NULL, NULL, REASON_LOG_RESULT_DISCARDED, run,
-                      ledger_status_text(frame->status), frame->exit_code);
+    if (!job || !find_attempt(job, &frame->run, &key)) {
+        const struct reason reason = reason_make(REASON_LOG_RESULT_DISCARDED, run,
+                                                 ledger_status_text(frame->status), frame->exit_code);
+        event_log_write(schedule->self, NULL, NULL, reason.packed);
+        close_deleted(schedule, frame, reason.packed);
+    }
     runs_acknowledge(schedule->runs, &frame->run, 1);
 }

@@ -42,7 +42,7 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
 // frame was kept, in which case it must not be acknowledged yet.
 bool orphans_hold(struct schedule *schedule, const struct frame *frame);
 // Acknowledges the ENDED frame of a run that could be neither adopted nor held. Unless the run is known to
-// have a result already, its outcome goes to this node's event log, since no job is left to record it under.
+// have a result already, its outcome goes to this node's event log, and the run is recorded as lost.
 void orphans_discard(struct schedule *schedule, const struct frame *frame);
 // Starts tracking the job's runs that the runner reported before this node had the job's definition (see
 // orphans_hold). Call when the definition has arrived.

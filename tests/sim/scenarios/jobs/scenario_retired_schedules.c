@@ -277,6 +277,26 @@ static void claims_of_a_departed_node_are_closed(void **state)
     }
 }
 
+static void restarted_node_closes_its_run_of_a_deleted_job(void **state)
+{
+    (void)state;
+    const struct sim_job job = {.name = "tick",
+                                .every_ms = HOURS(1),
+                                .anchor_ms = scenario_time("2026-09-22 10:01:00"),
+                                .spread = DEFINITION_SPREAD_ALL,
+                                .work = {"for=20000"}};
+    struct sim *sim = scenario_begin(90, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 10:01:02");
+    scenario_delete(sim->nodes[2], "tick");
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, SECONDS(10));
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_count(sim->nodes[2], "tick", LEDGER_LOST), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +310,7 @@ int main(void)
         cmocka_unit_test(deletion_during_a_partition_leaves_nothing_open_or_lost),
         cmocka_unit_test(claims_of_a_departed_node_are_closed),
         cmocka_unit_test(delete_with_live_owner_writes_no_extra_records),
+        cmocka_unit_test(restarted_node_closes_its_run_of_a_deleted_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
