@@ -416,12 +416,16 @@ static const struct completions_downstream *find_reader(struct trigger_sources *
     return NULL;
 }
 
-static void note_fired(const struct completions_downstream *reader, const struct event_row *row)
+// Remembers that the join has fired for the row's cause. A per-node join fires on each node separately.
+static void note_fired(const struct trigger_sources *sources, const struct completions_downstream *reader,
+                       const struct event_row *row)
 {
     const struct ledger_occurrence *run = row_occurrence(row);
     const struct job *job = reader->job;
     struct trigger_join *join = job->triggers[reader->trigger].join;
     join->read_ms = join->read_count++ ? MIN_OF(join->read_ms, row_written_ms(row)) : row_written_ms(row);
+    if (job->spec.is_per_node && !node_id_equal(&run->target, &sources->self->id))
+        return;
     if (run->incarnation == job->incarnation && run->schedule_version == job->spec.schedule_version &&
         run->trigger == reader->trigger && join->fired_count < COUNT_OF(join->fired) &&
         !joins_has_fired(job, reader->trigger, &run->cause))
@@ -437,7 +441,7 @@ void joins_row(struct trigger_sources *sources, uint64_t query, const struct eve
         fleet_is_expelled(sources->fleet, &row->signer))
         return;
     if (strcmp(row_job(row), reader->job->name) == 0) {
-        note_fired(reader, row);
+        note_fired(sources, reader, row);
         return;
     }
     completions_add(sources, row);

@@ -288,6 +288,27 @@ static void later_owner_gets_all_open_keys(void **state)
     scenario_end(sim);
 }
 
+// n3 reruns its task of `a` after a restart, when its disk already holds the other nodes' tasks of the join.
+static void per_node_join_fires_on_a_node_that_is_late(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(8, 3, "2026-09-22 02:29:00");
+    struct sim_job a = daily("a", "2026-09-22 02:30:00");
+    a.spread = DEFINITION_SPREAD_ALL;
+    a.work[0] = "for=60000";
+    define(sim, a);
+    define(sim, daily("b", "2026-09-22 02:30:00"));
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .spread = DEFINITION_SPREAD_ALL});
+    scenario_until(sim, "2026-09-22 02:30:20");
+    restart(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 02:31:10");
+    assert_int_equal(scenario_starts(sim, "join"), 2);
+    restart(sim->nodes[2]);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "join"), 3);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -301,6 +322,7 @@ int main(void)
         cmocka_unit_test(keys_beyond_the_limit_are_recorded_as_missed),
         cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
         cmocka_unit_test(later_owner_gets_all_open_keys),
+        cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
