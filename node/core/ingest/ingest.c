@@ -12,6 +12,7 @@
 #include "gossip/gossip.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/job_compile.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/state/outbox.h"
@@ -21,6 +22,7 @@
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/triggers.h"
 #include "proto/base/arena.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
@@ -124,6 +126,16 @@ static void apply_purge(struct ingest *ingest, const struct record_id *id)
     const struct effect_write write = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
     outbox_write(&ingest->self->outbox, &write);
+}
+
+// Starts the file watchers of the jobs that match this node, if the record may have changed its labels.
+static void watch_matching_jobs(struct ingest *ingest, const struct record_id *id)
+{
+    const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
+    if (!record || !node_id_equal(&record->subject, &ingest->self->id))
+        return;
+    for (size_t i = 0; i < ingest->jobs->count; i++)
+        triggers_watch_files(ingest->schedule, ingest->jobs->items[i]);
 }
 
 static int add_to_directory(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
@@ -238,6 +250,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);
+    if (envelope.kind == ENVELOPE_NODE)
+        watch_matching_jobs(ingest, &ret_result->id);
     if (envelope.kind == ENVELOPE_AUTHORITY)
         // Send the runner the jobs' pause and deletion records again. If a key was revoked, a resume or a new
         // definition signed with it is now void, so an earlier pause or deletion may be in force again.

@@ -279,6 +279,24 @@ static void later_label_creates_no_past(void **state)
     scenario_end(sim);
 }
 
+// The runner watches the files of every job whose definition it has.
+static void later_label_starts_the_file_watcher(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_FILE = {
+        .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
+    struct sim *sim = scenario_begin(11, 2, "2026-09-22 10:08:20");
+    const struct sim_job dump = {
+        .name = "dump", .waits = &ON_FILE, .spread = DEFINITION_SPREAD_ALL, .where = {&SENSOR, 1}};
+    scenario_define(sim->nodes[0], &dump);
+    sim_run(sim, SECONDS(10));
+    assert_null(table_find_job(&sim->nodes[1]->runner.table, "main", "dump"));
+    set_label(sim->nodes[1], 2, &SENSOR);
+    sim_run(sim, SECONDS(1));
+    assert_non_null(table_find_job(&sim->nodes[1]->runner.table, "main", "dump"));
+    scenario_end(sim);
+}
+
 static void wider_selector_creates_no_past(void **state)
 {
     (void)state;
@@ -309,6 +327,7 @@ int main(void)
         cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
         cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
         cmocka_unit_test(later_label_creates_no_past),
+        cmocka_unit_test(later_label_starts_the_file_watcher),
         cmocka_unit_test(wider_selector_creates_no_past),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
