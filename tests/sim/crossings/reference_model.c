@@ -224,7 +224,10 @@ static void apply_skip(const struct crossing_history *history, struct model_task
         if (is_late && is_scheduled(job) && job->catch_up == CATCHES_UP_ALL &&
             other->ended_ms - other->started_ms < MODEL_SETTLE_MS && is_disturbed)
             continue; // late runs do not push out the present one
-        if (surely_contains(span, due_ms) && !is_disturbed && job->trigger != ON_FILE)
+        // What fires while a run is caught up after an outage may wait for that run instead
+        const bool is_caught_up =
+            overlaps(history->outage, other->started_ms - MODEL_SETTLE_MS, other->started_ms) && is_late;
+        if (surely_contains(span, due_ms) && !is_disturbed && !is_caught_up && job->trigger != ON_FILE)
             limit(expectation, MODEL_FORBIDDEN, "the previous run was still running");
         else if (overlaps(span, due_ms - MODEL_SETTLE_MS, ready_ms(history, task, due_ms) + MODEL_RACE_MS))
             limit(expectation, MODEL_OPTIONAL, "another run may have been running");
