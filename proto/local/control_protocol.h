@@ -110,6 +110,7 @@ struct control_request {
     const char *search, *node, *after; // may be NULL
     bool conflicts, paused, replicas;
     bool without_jobs;
+    bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
@@ -242,6 +243,7 @@ struct control_run {
     int32_t exit_code, signal;
     uint32_t copies;
     uint32_t duplicate_count; // number of extra times that the due time ran
+    bool is_retrying;         // `status` is not final, because another attempt waits or runs
     bool is_duplicate;
     struct run_id duplicate_of;
     uint64_t output_bytes;
@@ -413,11 +415,14 @@ struct control_metrics {
 struct control_job_health {
     const char *job;
     bool paused;
-    // True if a node that stores the job's history has replied; the fields below are valid only then
+    // True if a node that stores the job's history has replied; the fields below, except for the
+    // node counts, are valid only then
     bool is_reported;
     // 1 if the job is failing, else 0; for a job that runs on every node, the number of nodes where it is
     // failing
     uint32_t failing;
+    uint32_t healthy_count, offline_count; // the other nodes of a job that runs on every node, otherwise 0
+    bool is_per_node;
     // Time of the job's last success. For a job that runs on every node, the oldest of the nodes' last
     // successes.
     int64_t last_success_ms;

@@ -3,27 +3,11 @@
 #include <stdio.h>
 
 #include "node/cli/output/print.h"
-#include "node/ledger/retry_backoff.h"
-#include "node/os/clock.h"
 #include "proto/reason/reason.h"
-#include "proto/record/definition.h"
 
-enum {
-    ROW_COUNT_MAX = 300, // enough to see a running run behind a full queue
-    RETRY_START_MS = 5000,
-};
+enum { ROW_COUNT_MAX = 300 }; // enough to see a running run behind a full queue
 
-// Returns true if the row is a failed attempt whose retry delay is not over, or only just.
-static bool awaits_retry(const struct control_run *row, const struct definition *definition)
-{
-    return definition && row->has_run && !row->task_count &&
-           retry_is_wanted(definition, row->attempt, row->status, row->ended_ms) &&
-           clock_wall_ms() <= row->ended_ms + retry_delay_ms(definition, row->attempt, row->status) +
-                                  (int64_t)definition->retry_jitter_ms + RETRY_START_MS;
-}
-
-struct active_runs active_runs_fetch(const struct client *origin, const char *job,
-                                     const struct definition *definition)
+struct active_runs active_runs_fetch(const struct client *origin, const char *job)
 {
     struct active_runs runs = {0};
     struct client client = {0};
@@ -39,8 +23,7 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
             bool is_idle_rollout = is_latest && (reason_find(row->reason, REASON_ROLLOUT_STOPPED) ||
                                                  reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
             due_ms = MAX_OF(due_ms, row->due_ms);
-            runs.open_count +=
-                (!row->is_task && (is_open || awaits_retry(row, definition))) || is_idle_rollout;
+            runs.open_count += (!row->is_task && (is_open || row->is_retrying)) || is_idle_rollout;
             if (is_open && row->started_ms && !row->task_count) {
                 runs.running_count++;
                 snprintf(runs.node, sizeof runs.node, "%s", row->node);

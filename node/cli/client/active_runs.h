@@ -19,10 +19,8 @@ struct active_runs {
 };
 
 // Counts the unfinished runs among the job's recent ones, on all nodes. Call before submitting the change.
-// Uses a separate connection, so the last response of `origin` stays valid. Errors are ignored. Waiting
-// retries are counted if the job's `definition` is not NULL.
-struct active_runs active_runs_fetch(const struct client *origin, const char *job,
-                                     const struct definition *definition);
+// Uses a separate connection, so the last response of `origin` stays valid. Errors are ignored.
+struct active_runs active_runs_fetch(const struct client *origin, const char *job);
 // Prints a notice if any of the runs goes on after the change.
 void active_runs_notice(const struct active_runs *runs, const char *job, enum active_runs_change change);
 

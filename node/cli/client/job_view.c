@@ -36,7 +36,8 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
                           struct job_view *ret_view)
 {
     struct control_reply reply;
-    const struct control_request request = {.kind = CONTROL_JOB, .job = job};
+    const struct control_request request = {
+        .kind = CONTROL_JOB, .job = job, .owner_only = !client->wants_health};
     *ret_view = (struct job_view){0};
     bool is_found = client_find(client, &request, CONTROL_REPLY_JOB, &reply);
     if (is_found && strcmp(reply.is.job.job, job) != 0)

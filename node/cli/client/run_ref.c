@@ -36,7 +36,8 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
         ret_ref->run[0] = '\0';
         return COMMAND_DONE;
     }
-    int status = client_execute(client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job});
+    int status = client_execute(
+        client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job, .owner_only = true});
     if (status == COMMAND_DONE)
         ret_ref->run[0] = '\0';
     else if (status == COMMAND_NOT_FOUND)

@@ -20,6 +20,8 @@
 
 #include <stdio.h>
 
+enum { UNSUMMARIZED_MS = 24 * 3600 * 1000 }; // how long a dropped summary is reported
+
 bool health_is_responsible(const struct job *job)
 {
     return job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips;
@@ -70,6 +72,15 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
         return !job->spec.is_paused && find_missing_upstream(schedule, job, ret);
     reason_append(ret, problem);
     return true;
+}
+
+// Returns true if this node has lately dropped a run that downstream jobs waited for, and the job was not
+// edited since. Only a replica can know that, so it reports the problem whether or not it owns the job.
+static bool has_dropped_summary(const struct schedule *schedule, const struct job *job)
+{
+    const int64_t at_ms = job->outcomes.unsummarized_ms;
+    return at_ms > schedule->self->wall_ms - UNSUMMARIZED_MS &&
+           at_ms > stamp_wall_ms(job->row->active->stamp);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of
@@ -208,6 +219,13 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
         summary->since_ms = affected_ms(schedule, job, summary);
         summary->is_outage = !has_failed && (outcomes_is_outage(ret->problem.packed) ||
                                              reason_code(ret->problem.packed) == REASON_EARLIER_RUNS_UNKNOWN);
+        return;
+    }
+    if (!job->spec.is_paused && has_dropped_summary(schedule, job)) {
+        summary->state = HEALTH_PROBLEM;
+        summary->since_ms = job->outcomes.unsummarized_ms;
+        summary->is_outage = false;
+        ret->problem = reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX);
         return;
     }
     if (job->spec.is_paused)

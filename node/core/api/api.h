@@ -158,6 +158,12 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 // Fold the attempts of one row, and the tasks of one run, of a sorted history.
 struct run_task api_task_of(const struct api *api, const struct history_item *row);
 struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);
+// Returns how many nodes of a job that runs on every node are offline, or 0 for any other job.
+uint32_t api_count_offline(const struct api *api, const struct job *job);
+// Returns the first job after the name `after` that the request covers and that has such a node, or NULL. The
+// task of an offline node has no record, so a disk query for failures does not find its run.
+const struct job *api_find_with_offline(const struct api *api, const struct answer *answer,
+                                        const char *after);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
 // Writes the summaries of per-node runs (api_summaries.c). The tick starts a query when its deadline, a

@@ -112,8 +112,9 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
         entry->failing_count = health_is_bad(entry->summary.state);
         return;
     }
-    if (health_is_bad(summary->state) && entry->failing_count < metrics->source_count)
-        entry->failing_count++;
+    uint16_t *count = health_is_bad(summary->state) ? &entry->failing_count : &entry->healthy_count;
+    if (*count < metrics->source_count)
+        ++*count;
     if (summary->good_ms && (!entry->good_ms || summary->good_ms < entry->good_ms))
         entry->good_ms = summary->good_ms;
 }
@@ -234,7 +235,10 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
                                   .is.health = {.job = job->name, .paused = job->spec.is_paused}};
     struct control_job_health *out = &reply.is.health;
     out->is_reported = report && report->tag == tag_of(job);
+    out->is_per_node = job->spec.is_per_node;
+    out->offline_count = api_count_offline(api, job);
     if (out->is_reported) {
+        out->healthy_count = report->healthy_count;
         out->failing = report->failing_count;
         out->last_success_ms = report->good_ms;
         out->last_failure_ms = report->summary.bad_ms;

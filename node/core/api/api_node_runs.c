@@ -21,10 +21,14 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
+#include <string.h>
+
 enum {
     REQUEST_GRACE_MS = 15 * 1000, // time for the outcome of an expired run request to arrive
     DEFAULT_WINDOW_MS = 3600 * 1000,
     UPSTREAM_SEARCH_MAX = 8, // upstream jobs examined per node and run
+    // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
+    ABANDONED_MS = 60 * 1000,
 };
 
 // Returns the row's job if it still runs on every node and still has the row's trigger, otherwise NULL.
@@ -161,12 +165,42 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
 
+uint32_t api_count_offline(const struct api *api, const struct job *job)
+{
+    uint32_t count = 0;
+    for (const struct directory_node *node = NULL;
+         job->row && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));)
+        count += fleet_is_offline(api->fleet, &node->id);
+    return count;
+}
+
+const struct job *api_find_with_offline(const struct api *api, const struct answer *answer, const char *after)
+{
+    for (size_t i = jobs_count_up_to(api->jobs, after); !answer->local && i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if ((!answer->job[0] || strcmp(answer->job, job->name) == 0) && api_count_offline(api, job))
+            return job;
+    }
+    return NULL;
+}
+
+// Returns true if the row's unfinished attempt will never get a result, because its node was expelled.
+static bool is_abandoned(const struct api *api, const struct history_item *row)
+{
+    const struct history_run *run = history_deciding_run(row);
+    return run && run->status == LEDGER_OPEN && !run->is_live &&
+           fleet_is_expelled(api->fleet, &run->executor) &&
+           api->self->wall_ms - history_time_ms(row) > ABANDONED_MS;
+}
+
 struct run_task api_task_of(const struct api *api, const struct history_item *row)
 {
     const struct job *job = jobs_find(api->jobs, row->job);
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
     struct run_task task = run_task_of_history(definition, row, api->self->wall_ms);
     const struct node_id *node = &row->key.target;
+    if (task.status == LEDGER_OPEN && is_abandoned(api, row))
+        return (struct run_task){.status = LEDGER_LOST};
     if (task.status != LEDGER_OPEN || node_id_is_zero(node) || jobs_is_task(job, node))
         return task;
     task.is_offline = fleet_is_offline(api->fleet, node);

@@ -26,7 +26,7 @@ enum {
     // The queried nodes cannot do the filtering, because each may know of only one of the runs. The runs of
     // one node are found in the same way.
     DUPLICATE_SEARCH_MIN = 2000,
-    ANSWER_SETTLED_MS = 60000, // an expelled node's unfinished run counts as abandoned after this long
+    OFFLINE_SEARCH_MS = 2000, // time limit for finding the runs that lack only an offline node
 };
 
 // Adds the start time and current state to the runs that are still in progress, on this node or on peers. The
@@ -114,15 +114,6 @@ static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
     const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
     return job ? (uint64_t)(start_time_first_ms(api->jobs, job, &due->key, due->key.due_ms) - due->key.due_ms)
                : 0;
-}
-
-// Returns true if an unfinished run will never get a result, because the node that ran it was expelled from
-// the fleet. We first wait ANSWER_SETTLED_MS, during which the job's owner would start a retry if it knew of
-// the run.
-static bool is_abandoned(const struct api *api, const struct history_item *due, const struct history_run *run)
-{
-    return !run->is_live && fleet_is_expelled(api->fleet, &run->executor) &&
-           api->self->wall_ms - history_time_ms(due) > ANSWER_SETTLED_MS;
 }
 
 static bool is_total_limit(const char *reason)
@@ -252,7 +243,9 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
     row.usage = run->usage;
-    if (row.status == LEDGER_OPEN && is_abandoned(api, due, run)) {
+    const struct run_task task = api_task_of(api, due);
+    row.is_retrying = task.is_retrying && !due->task_count;
+    if (row.status == LEDGER_OPEN && task.status == LEDGER_LOST) {
         row.status = LEDGER_LOST;
         row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
@@ -325,10 +318,9 @@ bool api_run_is_selected(struct api *api, const struct answer *answer, const str
         is_there = is_task_selected(api, answer, task);
     if (!is_there || !answer->failed)
         return is_there;
-    if (!run->task_count)
-        return ledger_status_is(history_status(run), LEDGER_IS_UNSUCCESSFUL);
     const struct control_run row = api_run_row(api, run, &texts);
-    return ledger_status_is(row.status, LEDGER_IS_UNSUCCESSFUL) || (run->is_derived && row.failed_count);
+    return ledger_status_is(row.status, LEDGER_IS_UNSUCCESSFUL) ||
+           (run->is_derived && (row.failed_count || row.offline_count));
 }
 
 bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request)
@@ -488,6 +480,27 @@ bool api_reply_if_match(struct api *api, const struct answer *answer, const stru
     return true;
 }
 
+// Adds the newest runs of the next job that has an offline node to a search for failures. Returns false if
+// there is none left. The answer says anyway that it is incomplete without that node.
+static bool query_offline_runs(struct api *api, struct answer *answer)
+{
+    if (!answer->search_end_ms)
+        answer->search_end_ms = api->self->now_ms + OFFLINE_SEARCH_MS;
+    const struct job *job = api->self->now_ms < answer->search_end_ms
+                                ? api_find_with_offline(api, answer, answer->searched)
+                                : NULL;
+    if (!job)
+        return false;
+    snprintf(answer->searched, sizeof answer->searched, "%s", job->name);
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
+                                 .job = answer->searched,
+                                 .since_ms = answer->since_ms,
+                                 .until_ms = api->self->wall_ms,
+                                 .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX)};
+    peer_query_fleet(api->ingest, answer, &query);
+    return true;
+}
+
 void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
@@ -496,6 +509,8 @@ void api_runs_done(struct api *api, struct answer *answer)
         api_window_done(api, answer);
         return;
     }
+    if (answer->failed && !answer->run_prefix[0] && query_offline_runs(api, answer))
+        return;
     api_split_history(api, answer);
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])

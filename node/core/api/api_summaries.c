@@ -191,6 +191,7 @@ bool api_summaries_done(struct api *api, struct answer *answer)
         const uint64_t idle_ms = api->self->now_ms - item->noted_ms;
         const uint64_t wait_ms = MIN_OF(RECHECK_MS_MIN + idle_ms / 4, (uint64_t)RECHECK_MS_MAX);
         item->check_ms = MIN_OF(item->check_ms, api->self->now_ms + wait_ms);
+        item->is_waiting = true;
         if (!job || (settle(api, answer, job, item) && !has_new_record))
             summaries_remove(summaries, &summaries->queried);
     }

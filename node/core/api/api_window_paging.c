@@ -30,7 +30,7 @@ static void query_page(struct api *api, struct answer *answer, struct history_pa
                                  .since_ms = page->since_ms,
                                  .until_ms = page->until_ms,
                                  .limit = page->limit,
-                                 .failed = answer->failed};
+                                 .failed = answer->failed && !api_find_with_offline(api, answer, "")};
     history_page_free(answer->page);
     answer->page = page;
     peer_query_fleet(api->ingest, answer, &query);

@@ -49,6 +49,11 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
         *bad = (struct job_last){due_ms, status};
 }
 
+void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job)
+{
+    job->outcomes.unsummarized_ms = jobs->self->wall_ms;
+}
+
 // --- skipped runs ---
 
 // Notes that the job ran or was paused at `at_ms`, which makes up for the runs that were skipped before.
@@ -74,6 +79,7 @@ static bool is_intended(const char *reason)
     case REASON_BEFORE_NOT_BEFORE:
     case REASON_AFTER_NOT_AFTER:
     case REASON_EVENT_THROTTLED:
+    case REASON_UPSTREAM_TASK_NOT_OK:
     case REASON_ZONE_RULES_CHANGED:
     case REASON_SCHEDULE_CHANGED_AFTER_CLAIM:
     case REASON_SCHEDULE_CHANGED_BEFORE_START:

@@ -238,6 +238,7 @@ struct job_outcomes {
     int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
     int64_t progress_ms;     // wall time at which any attempt or task last ended
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
+    int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
     struct job_skips skips;
     struct estimate estimate; // estimated duration of a run
 };

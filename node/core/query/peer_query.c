@@ -91,7 +91,7 @@ static bool may_know_more(const struct ingest *ingest, const char *name, const s
 static bool find_owner(struct ingest *ingest, const struct answer *answer, struct node_id *ret_owner)
 {
     struct owner_rank rank;
-    const struct job *job = answer->kind == CONTROL_JOB ? jobs_find(ingest->jobs, answer->job) : NULL;
+    const struct job *job = answer->owner_only ? jobs_find(ingest->jobs, answer->job) : NULL;
     if (!job || job->spec.is_per_node)
         return false;
     owner_rank(ingest->jobs, job, NULL, 0, &rank);

@@ -61,6 +61,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->follow = request->follow;
     answer->local = request->local;
     answer->replicas = request->replicas;
+    answer->owner_only = request->owner_only;
     *APPEND(answers->items, answers->count, answers->capacity) = answer;
     return answer;
 }

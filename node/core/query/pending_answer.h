@@ -68,7 +68,7 @@ struct answer_job_status { // a job's status, merged from the nodes' metrics rep
     struct health_summary summary;
     int64_t good_ms; // the latest success; for a job that runs on every node, the oldest of the nodes' latest
     uint32_t tag;    // hash of the job name, or 0 if the entry is unused
-    uint16_t failing_count;
+    uint16_t failing_count, healthy_count;
 };
 
 struct answer_metrics {
@@ -95,7 +95,7 @@ struct answer {
     struct hash cause;
     int64_t at_ms;
     uint32_t limit;
-    bool failed, duplicates, follow, local, replicas;
+    bool failed, duplicates, follow, local, replicas, owner_only;
     bool has_run;    // for a LOGS request: true once the full run id is known
     bool has_result; // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
@@ -117,7 +117,11 @@ struct answer {
     struct history history;
     struct history_end history_end; // the latest that any node has reported
     int64_t since_ms;               // for a RUNS request: the start of the requested period, or 0
-    bool reaches_end;               // the answer would have gone on past history_end
+    // For a RUNS request for failures: the last job whose runs were searched for offline nodes, and the
+    // monotonic time after which no further job is
+    char searched[NAME_JOB_SIZE];
+    uint64_t search_end_ms;
+    bool reaches_end; // the answer would have gone on past history_end
     // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
     // current page holds the runs after at_ms.
     struct history_page *page;

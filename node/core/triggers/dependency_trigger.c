@@ -96,6 +96,24 @@ static int64_t last_end_ms(const struct completions_view *view, const struct com
     return last_ms;
 }
 
+// Records that this node's task will not start, because the upstream task that it follows has not succeeded.
+// The run would otherwise wait for this node until its window closes. A join is left open, since a later
+// result may complete it.
+static void close_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                              const struct completions_item *item, bool is_hook)
+{
+    const struct upstream_result *result = &item->result;
+    if (node_id_is_zero(&item->occurrence.target) || of->trigger->all ||
+        of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK ||
+        !upstream_is_named(of->trigger, job->name, result->job, is_hook))
+        return;
+    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &result->occurrence.hash);
+    const char *outcome = ledger_status_text(result->status ? result->status : LEDGER_SKIPPED);
+    if (result->ended_ms > window_start_ms(schedule, job) && !attempts_find(&job->attempts, &key))
+        schedule_close(schedule, job, &key, LEDGER_SKIPPED,
+                       reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job, outcome).packed);
+}
+
 // Checks one result of an upstream job against each of `job`'s triggers. The job's definition is looked up
 // again for each trigger, because starting a run may evict it from the cache.
 static void match_result(struct rate_scan *scan, const struct completions_view *view, size_t newest)
@@ -109,9 +127,12 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
         const struct completions_item *item = view->items[newest];
         struct completions_found found;
-        if (candidate.trigger->kind != DEFINITION_AFTER ||
-            !completions_find(&candidate, view, newest, &found))
+        if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
+        if (!completions_find(&candidate, view, newest, &found)) {
+            close_untriggered(schedule, job, &candidate, item, view->results[newest].is_hook);
+            continue;
+        }
         const int64_t ended_ms = last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         // A result that ends after its key is complete adds nothing

@@ -24,8 +24,8 @@ struct node {
 
 struct job {
     int64_t last_success_ms;
-    uint32_t name_offset, failing;
-    bool known, paused;
+    uint32_t name_offset, failing, healthy_count, offline_count;
+    bool known, paused, is_per_node;
 };
 
 struct exposition {
@@ -84,8 +84,14 @@ static void collect_reply(struct format_body *body, const struct control_reply *
     if (reply->kind != CONTROL_REPLY_HEALTH || all->job_count == LIMIT_JOB_COUNT_MAX)
         return;
     *APPEND(all->jobs, all->job_count, all->job_capacity) =
-        (struct job){report->last_success_ms, (uint32_t)all->names.size, report->failing, report->is_reported,
-                     report->paused};
+        (struct job){.last_success_ms = report->last_success_ms,
+                     .name_offset = (uint32_t)all->names.size,
+                     .failing = report->failing,
+                     .healthy_count = report->healthy_count,
+                     .offline_count = report->offline_count,
+                     .known = report->is_reported,
+                     .paused = report->paused,
+                     .is_per_node = report->is_per_node};
     const char *name = name_short_job(report->job);
     buffer_add(&all->names, name, strlen(name) + 1);
 }
@@ -230,6 +236,7 @@ enum family {
     // Reported for every job.
     JOB_SUCCESS,
     JOB_FAILING,
+    JOB_NODES,
     JOB_PAUSED,
     FAMILY_COUNT,
 };
@@ -266,6 +273,7 @@ static const struct {
     [JOB_FAILING] = {"job_failing", "gauge",
                      "1 if the job has failed, is overdue or cannot run; for a job that runs on every node, "
                      "the number of failing nodes."},
+    [JOB_NODES] = {"job_nodes", "gauge", "Nodes of a job that runs on every node, by state: healthy, failing or offline."},
     [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
 };
 // clang-format on
@@ -325,6 +333,13 @@ static void write_job(const struct writer *writer, enum family family)
         seconds(writer, "", false, (uint64_t)job->last_success_ms);
     if (family == JOB_FAILING && job->known)
         number(writer, "", job->failing);
+    static const char *const STATES[] = {"healthy", "failing", "offline"};
+    const uint32_t counts[] = {job->healthy_count, job->failing, job->offline_count};
+    for (size_t i = 0; family == JOB_NODES && job->is_per_node && i < COUNT_OF(STATES); i++) {
+        begin(writer, "");
+        label(writer, "state", STATES[i]);
+        end_with(writer, counts[i]);
+    }
     if (family == JOB_PAUSED)
         number(writer, "", job->paused);
 }

@@ -138,6 +138,7 @@ static void describe_run(struct object out, const void *item)
     object_text_or_null(out, "owner", run->owner);
     object_text_or_null(out, "node", run->node);
     object_outcome(out, "outcome", run->status);
+    object_bool(out, "retrying", run->is_retrying);
     object_reason(out, "reason", run->reason);
     object_time(out, "claimed", run->claimed_ms);
     object_time(out, "started", run->started_ms);
@@ -326,6 +327,8 @@ static void describe_job_health(struct object out, const void *item)
     object_bool(out, "paused", health->paused);
     object_bool(out, "known", health->is_reported);
     object_count(out, "failing", health->failing);
+    object_count_if(out, "nodes_healthy", health->is_per_node, health->healthy_count);
+    object_count_if(out, "nodes_offline", health->is_per_node, health->offline_count);
     object_time(out, "last_success", health->last_success_ms);
     object_time(out, "last_failure", health->last_failure_ms);
     object_outcome(out, "last_failure_outcome", health->last_failure);

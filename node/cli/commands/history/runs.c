@@ -148,7 +148,10 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     else
         grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (manual)" : "",
                         row->task_text[0] ? ", " : "", row->task_text);
-    grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    if (row->is_retrying && row->status != LEDGER_OPEN)
+        grid_add_colour(grid, "retrying", TERMINAL_YELLOW);
+    else
+        grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     if (row->task_count)
         grid_add_format(grid, "%u task%s", (unsigned)row->task_count, row->task_count == 1 ? "" : "s");
     else

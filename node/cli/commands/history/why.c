@@ -130,6 +130,7 @@ static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does 
 // ---- the event log ----
 
 struct inquiry {
+    json_t *health;                      // owned; the job's present health, or NULL if a time was given
     struct control_job row;              // zeroed if the job is deleted; only the numbers stay valid
     struct reason problem;               // copy of row.problem
     struct zone_file zone;               // zone for parsing and printing times
@@ -352,6 +353,7 @@ static json_t *build_document(struct inquiry *inquiry, const struct control_repl
     json_object_set_new(object, "note", document_text_or_null(inquiry->note));
     json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
     json_object_set_new(object, "waiting_for", awaited_document(&inquiry->join));
+    json_object_set(object, "job_health", inquiry->health ? inquiry->health : json_null());
     json_object_set_new(object, "queue", reply_json_entry(inquiry->entry));
     json_object_set_new(object, "parts", task_rows_document(&inquiry->tasks));
     json_object_set_new(object, "story", json_incref(inquiry->events));
@@ -457,8 +459,11 @@ static int explain(const struct command_line *line, const char *job, struct inqu
     CLEANUP(session_close) struct session session = {0};
     struct control_request request = {.kind = CONTROL_WHY, .job = job};
     RETURN_IF_ERROR(session_open(line, &session));
+    session.client.wants_health = !command_line_argument(line, 1);
     RETURN_IF_ERROR(session_find_job(&session, job));
-    if (session.view.row) {
+    if (session.view.row && session.client.wants_health) {
+        inquiry->health = reply_json(&session.view.reply,
+                                     "health,needs_attention,problem,problem_code,problem_clauses,retry");
         inquiry->row = *session.view.row;
         reason_append(&inquiry->problem, inquiry->row.problem);
     }
@@ -485,6 +490,7 @@ int commands_why(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = explain(line, name, &inquiry);
     json_decref(inquiry.events);
+    json_decref(inquiry.health);
     task_rows_deinit(&inquiry.tasks);
     queues_deinit(&inquiry.queues);
     grid_deinit(&inquiry.grid);

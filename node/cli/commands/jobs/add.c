@@ -199,9 +199,8 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(default_rate_choose(job, 1, &session));
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
-    const struct active_runs active = session.view.dead_incarnation
-                                          ? active_runs_fetch(&session.client, name, NULL)
-                                          : (struct active_runs){0};
+    const struct active_runs active =
+        session.view.dead_incarnation ? active_runs_fetch(&session.client, name) : (struct active_runs){0};
     RETURN_IF_ERROR(put_job(line, &session, job, preview));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(line, &session, definition, name);

@@ -427,8 +427,7 @@ static size_t fetch_active(struct plan *plan)
     size_t count = 0;
     for (struct step *step = plan->steps; step < plan->steps + plan->count; step++)
         if (may_have_runs(step) && count++ < ACTIVE_CHECK_MAX)
-            step->active = active_runs_fetch(&plan->session.client, step->job,
-                                             step->kind == STEP_CHANGED ? &step->wanted->definition : NULL);
+            step->active = active_runs_fetch(&plan->session.client, step->job);
     return count - MIN_OF(count, (size_t)ACTIVE_CHECK_MAX);
 }
 

@@ -141,8 +141,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
-    const struct active_runs active =
-        active_runs_fetch(&editing->session->client, editing->view->job, editing->base.definition);
+    const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
     RETURN_IF_ERROR(session_put(editing->session));

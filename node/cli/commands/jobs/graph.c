@@ -110,6 +110,8 @@ static const char *state_of(const struct vertex *vertex)
 {
     if (!vertex->job)
         return is_missing(vertex) ? "missing" : "-";
+    if (vertex->job->health == HEALTH_OVERDUE || vertex->job->health == HEALTH_RETRYING)
+        return vertex->job->health == HEALTH_OVERDUE ? "overdue" : "retrying";
     return vertex->job->is_paused ? "paused"
            : vertex->job->last    ? ledger_status_text(vertex->job->last)
                                   : "-";
@@ -202,8 +204,7 @@ static void print_dot_vertex(const struct vertex *vertex)
 {
     const char *name = name_short_job(vertex->name);
     const struct definition *definition = vertex->job ? vertex->job->definition : NULL;
-    const bool is_bad =
-        vertex->job ? ledger_status_is(vertex->job->last, LEDGER_IS_PROBLEM) : is_missing(vertex);
+    const bool is_bad = vertex->job ? health_is_bad(vertex->job->health) : is_missing(vertex);
     printf("  \"%s\" [label=\"%s", name, name);
     if (!definition || definition->trigger_count > 1) { // otherwise the edges say when it runs
         printf("\\n");

@@ -83,8 +83,7 @@ static int add_job(void *context, const struct job_view *view)
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
     if (list->documents)
         json_array_append_new(list->documents, reply_json(&view->reply, NULL));
-    else
-        add_row(list, view);
+    add_row(list, view);
     return COMMAND_DONE;
 }
 
@@ -114,37 +113,29 @@ static void add_queue_state(const struct client *client, struct list *list)
         add_entry(list, &list->queues.entries[i]);
 }
 
-// Shows the outcome and the counts of the last run of a job on every node, unless that run succeeded. The
-// job's own row has only what the nodes that answered say about themselves.
 static bool add_counts(struct client *client, struct list *list, struct row *row)
 {
-    struct control_reply reply;
-    bool is_found = false, is_added = false;
-    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = row->job.job, .limit = 2});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        const struct control_run *run = &reply.is.run;
-        if (is_found || run->is_task || run->status == LEDGER_OPEN)
-            continue;
-        is_found = true;
-        is_added = run->task_count && run->status != LEDGER_OK;
-        if (!is_added)
-            continue;
-        row->job.last_status = run->status;
-        row->job.last_due_ms = run->due_ms;
-        row->reason = copy_text(list, reason_text(run->reason).text);
-    }
-    return is_added;
+    struct last_counts counts;
+    if (!last_run_fetch_counts(client, row->job.job, &counts))
+        return false;
+    row->job.last_status = counts.row.status;
+    row->job.last_due_ms = counts.row.due_ms;
+    row->reason = copy_text(list, reason_text(counts.reason.packed).text);
+    if (list->documents)
+        last_run_add_counts(&counts, json_array_get(list->documents, (size_t)(row - list->rows)));
+    return true;
 }
 
+// Fetches the details of the last runs, those of the failed jobs first in case the time runs out.
 static void add_reasons(struct client *client, struct list *list)
 {
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; i < list->count; i++) {
-        struct row *row = &list->rows[i];
-        bool may_have_counts = row->is_per_node && (row->rank == RANK_FAILED || list->has_unreachable);
-        if (may_have_counts && clock_now_ms() <= until_ms && add_counts(client, list, row))
+    for (size_t i = 0; i < 2 * list->count && clock_now_ms() <= until_ms; i++) {
+        struct row *row = &list->rows[i % list->count];
+        if ((row->rank == RANK_FAILED) != (i < list->count) ||
+            (row->is_per_node && add_counts(client, list, row)))
             continue;
-        if (row->rank == RANK_FAILED && !row->job.problem[0])
+        if (row->rank == RANK_FAILED && !row->job.problem[0] && !list->documents)
             row->reason = copy_text(list, last_run_fetch(client, row->job.job, until_ms).reason);
     }
 }
@@ -249,7 +240,7 @@ int commands_jobs(const struct command_line *line)
         status = fetch_jobs(&session, &list);
     if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
-    else if (list.count)
+    else if (list.count && !list.documents)
         print_rows(&list);
     else if (status == COMMAND_DONE)
         print_notice("no jobs yet; `katydid help add` shows how to create one");

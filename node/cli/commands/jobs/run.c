@@ -22,7 +22,6 @@
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/retry_backoff.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
@@ -395,8 +394,7 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
     if (row->task_count)
         return row->ended_ms && !(rolls && (row->status == LEDGER_FAILED ||
                                             reason_code(row->reason) == REASON_ROLLOUT_AWAITS_NODES));
-    return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
-                                                           row->status, row->ended_ms));
+    return row->ended_ms && !row->is_retrying;
 }
 
 // Looks up the job to cancel and checks permission. A deleted job is accepted, because it may still have

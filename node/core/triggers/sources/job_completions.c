@@ -247,6 +247,31 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
     return false;
 }
 
+// Returns true if the record only says that the task's upstream task did not trigger it.
+static bool is_untriggered(const struct event_row *row)
+{
+    return row->kind == EVENT_ROW_SKIP && reason_code(row->is.skip.reason) == REASON_UPSTREAM_TASK_NOT_OK;
+}
+
+// Returns true if this node's task may have ended otherwise than those of the other nodes, and a per-node job
+// follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds on all nodes
+// alike.
+static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
+{
+    const char *job = row_occurrence(row)->job;
+    if (row->kind == EVENT_ROW_SKIP) {
+        const enum reason_class class = reason_class(row->is.skip.reason);
+        if (row->is.skip.count > 1 || class == REASON_CLASS_PAUSED || class == REASON_CLASS_BLACKOUT)
+            return false;
+    }
+    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
+        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
+        if (downstream->job->spec.is_per_node && is_wanted(downstream, job, is_hook(sources, job), LEDGER_OK))
+            return true;
+    }
+    return false;
+}
+
 // Handles the end of one task, which does not end its run. Returns true if it is this node's task of a
 // per-node job, which other per-node jobs follow.
 static bool add_task(struct trigger_sources *sources, const struct event_row *row)
@@ -256,9 +281,12 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     if (!job || !job->row || !job->spec.is_per_node || job->incarnation != task->incarnation ||
         !node_id_equal(&task->target, &row->signer))
         return false;
-    if (row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
+    struct ledger_occurrence run = *task;
+    run.target = (struct node_id){{0}};
+    const bool has_begun = !is_untriggered(row) || summaries_find(&sources->summaries, &run);
+    if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
-        summaries_note(&sources->summaries, sources->self, task);
+        summaries_note(&sources->summaries, sources->jobs, task);
     return node_id_equal(&task->target, &sources->self->id);
 }
 
@@ -267,21 +295,23 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     bool is_result = row->kind == EVENT_ROW_RESULT;
     const struct ledger_result *result = &row->is.result;
     const struct ledger_skip *skip = &row->is.skip;
-    const struct completions_item fields = {
-        .occurrence = is_result ? result->occurrence : skip->occurrence,
-        .result = {.status = is_result ? result->status : skip->status,
-                   .ended_ms = is_result ? result->ended_ms : skip->at_ms},
-        .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
-        .position = position};
+    struct completions_item fields = {.occurrence = is_result ? result->occurrence : skip->occurrence,
+                                      .result = {.status = is_result ? result->status : skip->status,
+                                                 .ended_ms = is_result ? result->ended_ms : skip->at_ms},
+                                      .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
+                                      .position = position};
     const bool is_task = !node_id_is_zero(&fields.occurrence.target);
     if (is_task && !add_task(sources, row))
         return;
     if (row_is_summary(row) && result->status == LEDGER_OK) // any other outcome may still rise
         summaries_remove(&sources->summaries, &fields.occurrence);
-    if (completions_is_awaited(sources, fields.occurrence.job, fields.result.status) &&
+    log_not_triggered(sources, &fields);
+    if (is_untriggered(row)) // no outcome, so that it fires no trigger
+        fields.result.status = LEDGER_OPEN;
+    if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||
+         (is_task && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
-    log_not_triggered(sources, &fields);
 }
 
 void completions_add(struct trigger_sources *sources, const struct event_row *row)

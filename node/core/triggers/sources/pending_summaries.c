@@ -1,6 +1,8 @@
 #include "node/core/triggers/sources/pending_summaries.h"
 
 #include "node/core/effect.h"
+#include "node/core/job/job_outcomes.h"
+#include "node/core/job/jobs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -27,18 +29,27 @@ struct summaries_item *summaries_find(const struct summaries *summaries, const s
     return NULL;
 }
 
-void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task)
+// A run that has not been checked yet is part of a burst of old records, and as a rule was settled long ago.
+static void drop_oldest(struct summaries *summaries, struct jobs *jobs)
 {
+    const struct summaries_item *oldest = summaries->items;
+    struct job *job = jobs_find(jobs, oldest->run.job);
+    outbox_notice(
+        &jobs->self->outbox, EFFECT_WARNING, "job %s: %s", oldest->run.job,
+        reason_text(reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX).packed).text);
+    if (job && oldest->is_waiting)
+        outcomes_add_unsummarized(jobs, job);
+    SORTED_REMOVE(summaries->items, summaries->count, 0);
+}
+
+void summaries_note(struct summaries *summaries, struct jobs *jobs, const struct ledger_occurrence *task)
+{
+    const struct self *self = jobs->self;
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
     struct summaries_item *item = summaries_find(summaries, &run);
-    if (!item && summaries->count == SUMMARIES_COUNT_MAX) {
-        outbox_notice(
-            &self->outbox, EFFECT_WARNING,
-            "job %s: more than %d runs wait for a node; the oldest will not trigger its downstream jobs",
-            summaries->items[0].run.job, SUMMARIES_COUNT_MAX);
-        SORTED_REMOVE(summaries->items, summaries->count, 0);
-    }
+    if (!item && summaries->count == SUMMARIES_COUNT_MAX)
+        drop_oldest(summaries, jobs);
     if (!item) {
         item = APPEND(summaries->items, summaries->count, summaries->capacity);
         *item = (struct summaries_item){.run = run, .check_ms = UINT64_MAX};

@@ -9,7 +9,7 @@
 
 #include "proto/record/ledger_records.h"
 
-struct self;
+struct jobs;
 
 enum { SUMMARIES_COUNT_MAX = 4096 };
 
@@ -17,6 +17,7 @@ struct summaries_item {
     struct ledger_occurrence run; // its target is zero
     uint64_t noted_ms;            // monotonic time at which a record of one of its tasks last arrived
     uint64_t check_ms;            // monotonic time at which to read the run's records
+    bool is_waiting;              // a check has found that the run lacks its summary
     bool asks_fleet; // the local records are not enough to decide, so the next query goes to all nodes
 };
 
@@ -32,8 +33,9 @@ struct summaries {
 
 void summaries_deinit(struct summaries *summaries);
 struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run);
-// Notes that a task of the run has ended. If the list is full, drops the oldest run with a warning.
-void summaries_note(struct summaries *summaries, struct self *self, const struct ledger_occurrence *task);
+// Notes that a task of the run has ended. If the list is full, drops the oldest run, which makes its job
+// unhealthy.
+void summaries_note(struct summaries *summaries, struct jobs *jobs, const struct ledger_occurrence *task);
 void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run); // if it is listed
 
 #endif

@@ -44,6 +44,8 @@ struct views {
     enum health_state health;  // in `jobs`, like the next two
     int64_t retry_ms;
     struct reason problem;
+    uint32_t node_counts[3]; // in the metrics: healthy, failing and offline
+    bool is_retrying;        // in `runs`
 };
 
 static void collect(const struct control_reply *reply, void *context)
@@ -53,8 +55,14 @@ static void collect(const struct control_reply *reply, void *context)
         views->problem_count++;
         views->is_named |= strcmp(reply->is.status.findings[i].subject, views->job) == 0;
     }
-    if (reply->kind == CONTROL_REPLY_HEALTH && strcmp(reply->is.health.job, views->job) == 0)
+    if (reply->kind == CONTROL_REPLY_HEALTH && strcmp(reply->is.health.job, views->job) == 0) {
         views->is_failing = reply->is.health.failing > 0;
+        views->node_counts[0] = reply->is.health.healthy_count;
+        views->node_counts[1] = reply->is.health.failing;
+        views->node_counts[2] = reply->is.health.offline_count;
+    }
+    if (reply->kind == CONTROL_REPLY_RUN && strcmp(reply->is.run.job, views->job) == 0)
+        views->is_retrying |= reply->is.run.is_retrying;
     if (reply->kind == CONTROL_REPLY_JOB && strcmp(reply->is.job.job, views->job) == 0) {
         views->health = reply->is.job.health;
         views->retry_ms = reply->is.job.retry_ms;
@@ -66,16 +74,30 @@ static struct views ask(struct sim_node *node, const char *name, enum control_re
 {
     struct views views = {0};
     snprintf(views.job, sizeof views.job, "main/%s", name);
-    scenario_request(node, &(struct control_request){.kind = kind, .job = "", .run = ""}, collect, &views);
+    scenario_request(
+        node, &(struct control_request){.kind = kind, .job = kind == CONTROL_JOB ? views.job : "", .run = ""},
+        collect, &views);
     return views;
 }
 
-// Asserts that status, jobs and metrics agree on every node. `cause` must be part of the job's problem.
+static uint32_t status_exit_code(struct sim_node *node)
+{
+    struct sim_answer *answer = sim_client_request(
+        node->sim, node, &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""});
+    const uint32_t code = answer->exit_status;
+    sim_answer_free(answer);
+    return code;
+}
+
+// Asserts that status, jobs, show and metrics agree on every node. `cause` must be part of the job's problem.
 static void assert_health(struct sim *sim, const char *name, enum health_state health, enum reason_code cause)
 {
     for (size_t i = 0; i < sim->node_count; i++) {
         if (!sim_node_is_up(sim->nodes[i]))
             continue;
+        assert_int_equal(ask(sim->nodes[i], name, CONTROL_JOB).health, health);
+        if (health_is_bad(health))
+            assert_int_equal(status_exit_code(sim->nodes[i]), 1);
         const struct views jobs = ask(sim->nodes[i], name, CONTROL_JOBS);
         assert_int_equal(jobs.health, health);
         assert_true(cause ? reason_find(jobs.problem.packed, cause) != NULL : !jobs.problem.packed[0]);
@@ -225,6 +247,22 @@ static void job_whose_upstream_was_deleted_is_unhealthy(void **state)
     scenario_end(sim);
 }
 
+static void job_or_join_whose_upstream_never_existed_is_unhealthy(void **state)
+{
+    (void)state;
+    static const char *const BOTH[] = {"main/typo", "main/dump"};
+    for (size_t count = 1; count <= 2; count++) {
+        const struct definition_trigger after = {
+            .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = count, .all = count > 1};
+        struct sim *sim = begin(3, NULL);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump", .every_ms = MINUTES(1)});
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "upload", .waits = &after});
+        sim_run(sim, MINUTES(2));
+        assert_health(sim, "upload", HEALTH_PROBLEM, REASON_UPSTREAM_MISSING);
+        scenario_end(sim);
+    }
+}
+
 static void join_whose_other_upstream_never_runs_is_overdue(void **state)
 {
     (void)state;
@@ -276,9 +314,11 @@ static void pending_retry_is_shown_and_is_no_failure(void **state)
     for (size_t i = 0; i < sim->node_count; i++)
         assert_in_range(ask(sim->nodes[i], "pay", CONTROL_JOBS).retry_ms - sim_wall_ms(sim), MINUTES(9),
                         MINUTES(11));
+    assert_true(ask(sim->nodes[0], "pay", CONTROL_RUNS).is_retrying);
     assert_string_equal(alerts(sim), "");
     sim_run(sim, MINUTES(11));
     assert_health(sim, "pay", HEALTH_FAILED, 0);
+    assert_false(ask(sim->nodes[0], "pay", CONTROL_RUNS).is_retrying);
     assert_string_equal(alerts(sim), "F");
     scenario_end(sim);
 }
@@ -325,6 +365,60 @@ static void healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts(void
     }
     assert_string_equal(alerts(sim), "");
     scenario_end(sim);
+}
+
+// --- runs with several tasks ---
+
+static void sharded_run_is_healthy_until_its_other_half_fails_or_is_overdue(void **state)
+{
+    (void)state;
+    for (size_t fails = 0; fails < 2; fails++) {
+        struct sim *sim = begin(2, NULL);
+        define_once(sim, 3,
+                    (struct sim_job){.name = "index",
+                                     .node = "n2",
+                                     .parts = {.kind = SPREAD_SHARDS, .count = 2},
+                                     .expect_within_ms = MINUTES(5),
+                                     .work = {"for=60000", fails ? "exit=1" : NULL}});
+        sim_run(sim, SECONDS(5));
+        if (!fails) // takes the only slot when the first shard has ended
+            define_once(
+                sim, 3,
+                (struct sim_job){.name = "server", .node = "n2", .priority = 100, .work = {"for=900000"}});
+        sim_run(sim, SECONDS(85));
+        assert_health(sim, "index", HEALTH_OK, 0);
+        sim_run(sim, MINUTES(8));
+        assert_int_equal(scenario_starts(sim, "index"), fails ? 2 : 1);
+        assert_health(sim, "index", fails ? HEALTH_FAILED : HEALTH_OVERDUE,
+                      fails ? 0 : REASON_OVERDUE_UNFINISHED);
+        sim_run(sim, MINUTES(10));
+        assert_health(sim, "index", fails ? HEALTH_FAILED : HEALTH_OK, 0);
+        assert_string_equal(alerts(sim), fails ? "F" : "FR");
+        scenario_end(sim);
+    }
+}
+
+static void job_on_every_node_counts_failing_and_offline_nodes(void **state)
+{
+    (void)state;
+    for (uint32_t fails = 0; fails < 2; fails++) {
+        struct sim *sim = begin(4, NULL);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "check",
+                                                         .every_ms = MINUTES(5),
+                                                         .spread = DEFINITION_SPREAD_ALL,
+                                                         .work = {fails ? "failing-node=3" : NULL}});
+        sim_run(sim, SECONDS(5));
+        if (!fails)
+            sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, MINUTES(21));
+        assert_health(sim, "check", fails ? HEALTH_FAILED : HEALTH_OK, 0);
+        const struct views metrics = ask(sim->nodes[1], "check", CONTROL_METRICS);
+        const uint32_t counts[] = {3, fails, !fails};
+        assert_memory_equal(metrics.node_counts, counts, sizeof counts);
+        assert_int_equal(status_exit_code(sim->nodes[1]), 1);
+        assert_string_equal(alerts(sim), fails ? "F" : "f");
+        scenario_end(sim);
+    }
 }
 
 // --- offline nodes ---
@@ -404,6 +498,9 @@ int main(void)
         cmocka_unit_test(condition_that_never_holds_is_overdue),
         cmocka_unit_test(frozen_run_is_overdue),
         cmocka_unit_test(job_whose_upstream_was_deleted_is_unhealthy),
+        cmocka_unit_test(job_or_join_whose_upstream_never_existed_is_unhealthy),
+        cmocka_unit_test(sharded_run_is_healthy_until_its_other_half_fails_or_is_overdue),
+        cmocka_unit_test(job_on_every_node_counts_failing_and_offline_nodes),
         cmocka_unit_test(join_whose_other_upstream_never_runs_is_overdue),
         cmocka_unit_test(replicas_report_an_owner_that_does_nothing),
         cmocka_unit_test(pending_retry_is_shown_and_is_no_failure),

@@ -1,4 +1,5 @@
 // scenario_node_runs.c - runs of a job on every node: their outcome, their downstream jobs, and later labels.
+#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>
@@ -34,7 +35,7 @@ static void collect(const struct control_reply *reply, void *context)
 static struct report ask(struct sim_node *node, struct control_request request)
 {
     struct report report = {0};
-    request.job = "main/dump";
+    request.job = request.job ? request.job : "main/dump";
     struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     assert_true(answer->is_done);
     for (size_t i = 0; i < answer->count; i++) {
@@ -60,6 +61,22 @@ static void assert_run(struct sim *sim, enum ledger_status status, const char *r
         assert_int_equal(report.status, status);
         assert_int_equal(report.task_count, sim->node_count);
     }
+}
+
+static void find_subject(const struct control_reply *reply, void *context)
+{
+    const char **wanted = context;
+    for (size_t i = 0; *wanted && reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count;
+         i++)
+        if (strcmp(reply->is.status.findings[i].subject, *wanted) == 0)
+            *wanted = NULL;
+}
+
+static bool is_in_status(struct sim_node *node, const char *job)
+{
+    scenario_request(node, &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_subject, &job);
+    return !job;
 }
 
 // Starts four nodes with `dump` on each, due every ten minutes from 10:10 on, and two downstream jobs.
@@ -186,6 +203,81 @@ static void job_on_every_node_follows_node_by_node(void **state)
         assert_int_equal(scenario_starts(sim, "ship"), 1 - failing);
         scenario_end(sim);
     }
+}
+
+static void step_after_a_failed_task_ends_at_once(void **state)
+{
+    (void)state;
+    static const char *const SEAL[] = {"main/seal"};
+    static const struct definition_trigger AFTER_BAD_SEAL = {
+        .kind = DEFINITION_AFTER, .jobs = SEAL, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+    for (size_t all_fail = 0; all_fail < 2; all_fail++) {
+        struct sim *sim =
+            begin(6, (struct sim_job){.work = {"spread=30000", all_fail ? "exit=1" : "failing-node=2"}});
+        const struct sim_job steps[] = {
+            {.name = "pack", .waits = &AFTER_DUMP, .spread = DEFINITION_SPREAD_ALL},
+            {.name = "seal", .waits = &AFTER_PACK, .spread = DEFINITION_SPREAD_ALL},
+            {.name = "hook", .waits = &AFTER_BAD_SEAL}};
+        for (size_t i = 0; i < COUNT_OF(steps); i++)
+            scenario_define(sim->nodes[0], &steps[i]);
+        scenario_until(sim, "2026-09-22 10:11:00");
+        for (size_t i = 0; i < 2; i++) {
+            const struct report report =
+                ask(sim->nodes[0],
+                    (struct control_request){.kind = CONTROL_RUNS, .job = i ? "main/seal" : "main/pack"});
+            assert_int_equal(report.status, LEDGER_SKIPPED);
+            assert_int_equal(report.task_count, all_fail ? 0 : 4);
+        }
+        assert_int_equal(scenario_starts(sim, "seal"), all_fail ? 0 : 3);
+        assert_int_equal(scenario_starts(sim, "hook"), !all_fail); // a run that began nowhere has not failed
+        scenario_until(sim, "2026-09-22 10:39:00");
+        assert_false(is_in_status(sim->nodes[1], "main/pack"));
+        scenario_end(sim);
+    }
+}
+
+static void run_with_an_offline_node_is_among_the_failed(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(4, (struct sim_job){0});
+    scenario_until(sim, "2026-09-22 10:11:00");
+    sim_node_kill(sim->nodes[3]);
+    scenario_until(sim, "2026-09-22 10:31:00");
+    for (size_t i = 0; i < 4; i++) {
+        const struct report report =
+            ask(sim->nodes[0], (struct control_request){.kind = CONTROL_RUNS,
+                                                        .job = i % 2 ? "" : NULL,
+                                                        .failed = true,
+                                                        .until_ms = i / 2 ? sim_wall_ms(sim) : 0});
+        assert_int_equal(report.run_count, 2);
+        assert_int_equal(report.task_count, 1);
+        assert_string_equal(report.reason.text, "3 ok, 1 offline");
+    }
+    scenario_end(sim);
+}
+
+static void dropped_summary_is_in_status_until_the_job_is_edited(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(4, (struct sim_job){.catch_up_within_ms = HOURS(1)});
+    sim_run(sim, SECONDS(10));
+    sim_node_kill(sim->nodes[3]);
+    scenario_until(sim, "2026-09-22 10:12:00");
+    assert_false(is_in_status(sim->nodes[1], "main/dump"));
+    struct core *core = sim->nodes[0]->core;
+    assert_int_equal(core->sources.summaries.count, 1);
+    for (int64_t i = 1; i <= SUMMARIES_COUNT_MAX; i++)
+        summaries_note(&core->sources.summaries, &core->jobs,
+                       &(struct ledger_occurrence){.job = "main/other", .due_ms = i});
+    for (size_t i = 0; i < 3; i++)
+        assert_true(is_in_status(sim->nodes[i], "main/dump"));
+    sim_run(sim, SECONDS(1));
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, SECONDS(5));
+    assert_false(is_in_status(sim->nodes[1], "main/dump"));
+    scenario_end(sim);
 }
 
 static void downstream_job_runs_after_each_quiet_run(void **state)
@@ -324,6 +416,9 @@ int main(void)
         cmocka_unit_test(offline_node_is_awaited_until_its_window_closes),
         cmocka_unit_test(summary_survives_a_restart_of_any_node),
         cmocka_unit_test(job_on_every_node_follows_node_by_node),
+        cmocka_unit_test(step_after_a_failed_task_ends_at_once),
+        cmocka_unit_test(run_with_an_offline_node_is_among_the_failed),
+        cmocka_unit_test(dropped_summary_is_in_status_until_the_job_is_edited),
         cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
         cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
         cmocka_unit_test(later_label_creates_no_past),
