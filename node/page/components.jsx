@@ -1,5 +1,5 @@
 // components.jsx - small components shared by all views. Text from the fleet is always rendered as text, never as markup.
-import { useNow } from "./live.js";
+import { nowMs, useNow } from "./live.js";
 import { linkTo } from "./route.js";
 import { SIGNS, relative, time, toneOf } from "./format.js";
 
@@ -19,8 +19,11 @@ export function Relative({ atMs, isAhead }) {
     return atMs ? <time title={time(atMs, now)}>{relative(isNow ? now : atMs, now)}</time> : null;
 }
 
-// Renders a message from the node, showing text in `backticks` as code.
-export const Sentence = ({ text }) => text.split("`").map((piece, i) => (i % 2 ? <code>{piece}</code> : piece));
+const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
+const localised = (text) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), nowMs()));
+
+// Renders a message from the node, showing text in `backticks` as code and other times in the browser's time zone.
+export const Sentence = ({ text }) => text.split("`").map((piece, i) => (i % 2 ? <code>{piece}</code> : localised(piece)));
 
 // Renders a message in which the first occurrence of `word`, if any, is a link.
 export function Linked({ text, word, link }) {

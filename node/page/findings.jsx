@@ -12,9 +12,9 @@ export const endOf = (job) => (name, run) => name === "run" && run.job === job &
 
 // Shows the job's most recent finished run, if that run was unsuccessful.
 function LastFailure({ job }) {
-    const fields = "job,run,due,ended,node,outcome,reason";
+    const fields = "job,run,due,ended,node,outcome,retrying,reason,is_part";
     const { answer } = useQuery("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
-    const run = itemsOf(answer, "run").find(({ outcome }) => outcome);
+    const run = itemsOf(answer, "run").find(({ outcome, retrying, is_part }) => outcome && !retrying && !is_part);
     return run && isFailure(run.outcome) && (
         <div class="quiet">
             <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}

@@ -13,7 +13,7 @@ export const TONE_BITS = 31;
 export const ROW_COUNT_MAX = 250000;
 
 const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
-const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,reason,started,ended,jitter_ms,part_count,part,parts,duplicate_count,cause";
+const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,retrying,reason,started,ended,jitter_ms,part_count,part,parts,duplicate_count,cause";
 const PAGE_LIMIT = 200;
 const YOUNG_MS = 30000; // records may still arrive this long after a due time, even without an event
 const AGAIN_MS = { invalidated: 500, young: 3000, open: 20000, partial: 300000 };

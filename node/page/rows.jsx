@@ -8,7 +8,7 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,reason,claimed,started,ended,is_part,part_count,duplicate_of";
+export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,retrying,reason,claimed,started,ended,is_part,part_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
@@ -22,6 +22,9 @@ const remarkOf = (run) => [
     (run.outcome || run.part_count) && run.reason,
 ].filter(Boolean).join("; ");
 
+// Returns the state of the run as a whole: a failed attempt that another one follows is no failure.
+const stateOf = (run) => (run.outcome && run.retrying ? "retrying" : outcomeOf(run));
+
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
 
 // Renders a table of runs. Shows due times for a single job, or end times and job names if `hasJob` is set.
@@ -29,7 +32,7 @@ export const RunTable = ({ runs, hasJob }) => (
     <Table rows={runs} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time((hasJob ? endMsOf : timeOf)(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
-        ["Outcome", (run) => <><State word={outcomeOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
+        ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
         ["Node", (run) => (run.part_count ? count(run.part_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />
@@ -54,9 +57,9 @@ export const QueueTable = ({ turns }) => (
 export function Strip({ runs }) {
     const shown = runs.slice(0, STRIP_COUNT).reverse();
     return (
-        <span class="strip" role="img" aria-label={`last outcomes: ${shown.map(outcomeOf).join(", ") || "none"}`}>
+        <span class="strip" role="img" aria-label={`last outcomes: ${shown.map(stateOf).join(", ") || "none"}`}>
             {shown.map((run) => {
-                const word = outcomeOf(run), title = `${time(timeOf(run), nowMs())} ${word} ${remarkOf(run)}`;
+                const word = stateOf(run), title = `${time(timeOf(run), nowMs())} ${word} ${remarkOf(run)}`;
                 return <a class={toneOf(word)} href={linkToRun(run)} title={title} tabIndex={-1}>{SIGNS[toneOf(word)]}</a>;
             })}
         </span>
@@ -70,6 +73,15 @@ function throttled(act) {
     const done = lanes.shift().then(act);
     lanes.push(done.catch(() => {}));
     return done;
+}
+
+// Returns the last run of a job on every node that has ended, unless it succeeded. The job's own `last` has only what
+// the nodes that answered say about themselves.
+export function useLastCounts(job) {
+    const load = (signal) => throttled(() => ask("/v1/runs", { job: job.name, limit: 2, fields: RUN_FIELDS }, { signal }));
+    const on = (name, data) => name === "member" || endOf(job.name)(name, data);
+    const run = runsOf(useLoad(job.spread === "all" && job.name, load, { on, everyMs: 60000 }).answer).find(({ outcome }) => outcome);
+    return run?.part_count > 0 && run.outcome !== "ok" ? run : null;
 }
 
 // Shows a job's latest outcomes, fetching them only while the row is on screen.

@@ -10,9 +10,6 @@ import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
 import { count, duration, outcomeOf, shortJob, size, time } from "./format.js";
 
-const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
-const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));
-
 // Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running)
 // and `duplicates` (all runs of the due time, if there were several).
 async function loadRun(job, { at_ms, run }, signal) {
@@ -64,9 +61,9 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
 );
 
 // The entry for the start of an attempt links to that attempt's log.
-function Line({ line, why, now }) {
+function Line({ line, why }) {
     const run = line.what_code === "log_run_started" && line.what_clauses[0].run;
-    return <Linked text={localised(line.what ?? "", now)} word={run} link={run && linkToRun({ ...why, run })} />;
+    return <Linked text={line.what ?? ""} word={run} link={run && linkToRun({ ...why, run })} />;
 }
 
 function EventLog({ lines, why, now }) {
@@ -78,7 +75,7 @@ function EventLog({ lines, why, now }) {
             <Table rows={shown} columns={[
                 ["When", (line) => time(line.at_ms, now)],
                 ["Node", (line) => <NodeLink name={line.node} />],
-                ["Event", (line) => <span class={line.is_internal ? "quiet" : ""}><Line line={line} why={why} now={now} /></span>],
+                ["Event", (line) => <span class={line.is_internal ? "quiet" : ""}><Line line={line} why={why} /></span>],
             ]} />
         </Section>
     );
@@ -93,8 +90,9 @@ function RunDetails({ answer, named }) {
     return (
         <>
             <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.due_ms, now)}</span></h1>
-            <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={localised(reason, now)} /></>}</p>
+            <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
+            {!retry && row?.outcome && row.retrying && <p class="note warn">A retry is pending.</p>}
             <div class={hasLog ? "columns around" : "columns"}>
                 <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
                     <Facts facts={factsOf(answer, now)} />

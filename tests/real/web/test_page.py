@@ -55,6 +55,7 @@ class OneFleet(Page):
         self.check_jobs()
         self.check_nodes()
         self.check_second_attempt()
+        self.check_run_states()
         self.check_hostile_text()
         timeline.check_run(self.tab, self.home)
         if FULL:
@@ -168,6 +169,35 @@ class OneFleet(Page):
             tab.wait("[aria-label=Running] tr", "again pi")
         tab.wait("[aria-label='Recent runs'] tr", "again . ?ok pi")
         self.nas.run("rm", "again")
+
+    def check_run_states(self):
+        """Checks that the commands and the page agree on a run that failed on one node, a pending retry and an overdue
+        job."""
+        tab, nas = self.tab, self.nas
+        nas.add("state-all", "--event", "never", "--spread", "all", "--shell", 'test "$KATYDID_NODE" != pi')
+        nas.add("state-retry", "--event", "never", "--node", "pi", "--retry", "1", "--retry-delay", "1h", "--", "false")
+        nas.add("state-slow", "--event", "never", "--node", "pi", "--expect-within", "1s", "--", "sleep", "600")
+        for job in ("state-retry", "state-slow"):
+            nas.run("run", job)
+        nas.run("run", "state-all", "--wait", status=fleet.FAILED)
+        listed = next(job for job in nas.ask("jobs") if job["name"] == "state-all")
+        for job in (listed, nas.ask("show", "state-all")):
+            self.assertEqual([job["health"], *(job["last"][key] for key in ("outcome", "part_count", "parts_ok", "parts_failed"))],
+                             ["failed", "failed", 3, 2, 1])
+        self.assertIn(b'katydid_job_nodes{name="state-all",state="failing"} 1', self.http.fetch("/metrics").body)
+        tab.go("#/jobs?search=state-")
+        for row in ("^state-all .*failed .* 1 of 3 nodes failed", "^state-retry .*retrying in", r"^state-slow overdue since \d\d:\d\d:\d\d: .*overdue"):
+            tab.wait("tr", row)
+        tab.page("waitForSelector", "tr:has-text('state-retry') [aria-label='last outcomes: retrying']")
+        self.assertEqual(nas.ask("why", "state-slow")["job_health"]["health"], "overdue")
+        self.assertIn("retrying", nas.run("runs", "state-retry").stdout)
+        tab.go("#/run/state-retry")
+        tab.wait("main", "A retry is pending")
+        tab.go("#/run/state-all")
+        tab.wait("main", "failed . 1 of 3 nodes failed .*node pi . ?failed")
+        for job in ("state-all", "state-retry", "state-slow"):
+            nas.run("cancel", job)
+            nas.run("rm", job)
 
     def check_hostile_text(self):
         tab = self.tab
