@@ -366,6 +366,7 @@ static const struct codec_field HEALTH_FIELDS[] = {
     CODEC_ANY(4, struct control_job_health, failing),
     CODEC_ANY(280, struct control_job_health, healthy_count),
     CODEC_ANY(281, struct control_job_health, offline_count),
+    CODEC_ANY(283, struct control_job_health, failing_count),
     CODEC_ANY(282, struct control_job_health, is_per_node),
     CODEC_INSTANT(5, struct control_job_health, last_success_ms),
     CODEC_INSTANT(6, struct control_job_health, last_failure_ms),

@@ -421,8 +421,8 @@ struct control_job_health {
     // 1 if the job is failing, else 0; for a job that runs on every node, the number of nodes where it is
     // failing
     uint32_t failing;
-    uint32_t healthy_count, offline_count; // the other nodes of a job that runs on every node, otherwise 0
-    bool is_per_node;
+    uint32_t healthy_count, failing_count, offline_count; // its nodes, if `is_per_node`
+    bool is_per_node;                                     // the job runs on every node
     // Time of the job's last success. For a job that runs on every node, the oldest of the nodes' last
     // successes.
     int64_t last_success_ms;

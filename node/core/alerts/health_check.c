@@ -150,7 +150,7 @@ static void check_runs(const struct schedule *schedule, const struct job *job,
     if (overdue_find(schedule, job, view, &overdue)) {
         summary->state = HEALTH_OVERDUE;
         summary->since_ms = overdue.since_ms;
-        summary->is_outage = false;
+        summary->is_outage = reason_find(overdue.reason.packed, REASON_OVERDUE_NODE_OFFLINE) != NULL;
         ret->problem = overdue.reason;
     }
     if (summary->bad_ms <= summary->good_ms || summary->bad_ms < view->since_ms)

@@ -112,7 +112,10 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
         entry->failing_count = health_is_bad(entry->summary.state);
         return;
     }
-    uint16_t *count = health_is_bad(summary->state) ? &entry->failing_count : &entry->healthy_count;
+    const bool is_of_other_node = summary->state == HEALTH_OVERDUE && summary->is_outage;
+    entry->is_owed |= is_of_other_node;
+    uint16_t *count =
+        health_is_bad(summary->state) && !is_of_other_node ? &entry->failing_count : &entry->healthy_count;
     if (*count < metrics->source_count)
         ++*count;
     if (summary->good_ms && (!entry->good_ms || summary->good_ms < entry->good_ms))
@@ -239,7 +242,8 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
     out->offline_count = api_count_offline(api, job);
     if (out->is_reported) {
         out->healthy_count = report->healthy_count;
-        out->failing = report->failing_count;
+        out->failing_count = report->failing_count;
+        out->failing = report->failing_count + (report->is_owed ? MAX_OF(out->offline_count, 1U) : 0);
         out->last_success_ms = report->good_ms;
         out->last_failure_ms = report->summary.bad_ms;
         out->last_failure = (enum ledger_status)report->summary.status;

@@ -69,6 +69,7 @@ struct answer_job_status { // a job's status, merged from the nodes' metrics rep
     int64_t good_ms; // the latest success; for a job that runs on every node, the oldest of the nodes' latest
     uint32_t tag;    // hash of the job name, or 0 if the entry is unused
     uint16_t failing_count, healthy_count;
+    bool is_owed; // the job runs on every node, and is overdue on one that is offline
 };
 
 struct answer_metrics {

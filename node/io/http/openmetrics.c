@@ -24,7 +24,7 @@ struct node {
 
 struct job {
     int64_t last_success_ms;
-    uint32_t name_offset, failing, healthy_count, offline_count;
+    uint32_t name_offset, failing, healthy_count, failing_count, offline_count;
     bool known, paused, is_per_node;
 };
 
@@ -88,6 +88,7 @@ static void collect_reply(struct format_body *body, const struct control_reply *
                      .name_offset = (uint32_t)all->names.size,
                      .failing = report->failing,
                      .healthy_count = report->healthy_count,
+                     .failing_count = report->failing_count,
                      .offline_count = report->offline_count,
                      .known = report->is_reported,
                      .paused = report->paused,
@@ -334,7 +335,7 @@ static void write_job(const struct writer *writer, enum family family)
     if (family == JOB_FAILING && job->known)
         number(writer, "", job->failing);
     static const char *const STATES[] = {"healthy", "failing", "offline"};
-    const uint32_t counts[] = {job->healthy_count, job->failing, job->offline_count};
+    const uint32_t counts[] = {job->healthy_count, job->failing_count, job->offline_count};
     for (size_t i = 0; family == JOB_NODES && job->is_per_node && i < COUNT_OF(STATES); i++) {
         begin(writer, "");
         label(writer, "state", STATES[i]);

@@ -328,6 +328,7 @@ static void describe_job_health(struct object out, const void *item)
     object_bool(out, "known", health->is_reported);
     object_count(out, "failing", health->failing);
     object_count_if(out, "nodes_healthy", health->is_per_node, health->healthy_count);
+    object_count_if(out, "nodes_failing", health->is_per_node, health->failing_count);
     object_count_if(out, "nodes_offline", health->is_per_node, health->offline_count);
     object_time(out, "last_success", health->last_success_ms);
     object_time(out, "last_failure", health->last_failure_ms);

@@ -44,7 +44,7 @@ struct views {
     enum health_state health;  // in `jobs`, like the next two
     int64_t retry_ms;
     struct reason problem;
-    uint32_t node_counts[3]; // in the metrics: healthy, failing and offline
+    uint32_t node_counts[4]; // in the metrics: healthy, failing, offline, and failing or overdue
     bool is_retrying;        // in `runs`
 };
 
@@ -58,7 +58,8 @@ static void collect(const struct control_reply *reply, void *context)
     if (reply->kind == CONTROL_REPLY_HEALTH && strcmp(reply->is.health.job, views->job) == 0) {
         views->is_failing = reply->is.health.failing > 0;
         views->node_counts[0] = reply->is.health.healthy_count;
-        views->node_counts[1] = reply->is.health.failing;
+        views->node_counts[1] = reply->is.health.failing_count;
+        views->node_counts[3] = reply->is.health.failing;
         views->node_counts[2] = reply->is.health.offline_count;
     }
     if (reply->kind == CONTROL_REPLY_RUN && strcmp(reply->is.run.job, views->job) == 0)
@@ -389,8 +390,7 @@ static void sharded_run_is_healthy_until_its_other_half_fails_or_is_overdue(void
         assert_health(sim, "index", HEALTH_OK, 0);
         sim_run(sim, MINUTES(8));
         assert_int_equal(scenario_starts(sim, "index"), fails ? 2 : 1);
-        assert_health(sim, "index", fails ? HEALTH_FAILED : HEALTH_OVERDUE,
-                      fails ? 0 : REASON_OVERDUE_UNFINISHED);
+        assert_health(sim, "index", fails ? HEALTH_FAILED : HEALTH_OVERDUE, fails ? 0 : REASON_OVERDUE);
         sim_run(sim, MINUTES(10));
         assert_health(sim, "index", fails ? HEALTH_FAILED : HEALTH_OK, 0);
         assert_string_equal(alerts(sim), fails ? "F" : "FR");
@@ -411,9 +411,10 @@ static void job_on_every_node_counts_failing_and_offline_nodes(void **state)
         if (!fails)
             sim_node_power_cut(sim->nodes[2]);
         sim_run(sim, MINUTES(21));
-        assert_health(sim, "check", fails ? HEALTH_FAILED : HEALTH_OK, 0);
+        assert_health(sim, "check", fails ? HEALTH_FAILED : HEALTH_OVERDUE,
+                      fails ? 0 : REASON_OVERDUE_NODE_OFFLINE);
         const struct views metrics = ask(sim->nodes[1], "check", CONTROL_METRICS);
-        const uint32_t counts[] = {3, fails, !fails};
+        const uint32_t counts[] = {3, fails, !fails, 1};
         assert_memory_equal(metrics.node_counts, counts, sizeof counts);
         assert_int_equal(status_exit_code(sim->nodes[1]), 1);
         assert_string_equal(alerts(sim), fails ? "F" : "f");
