@@ -95,7 +95,7 @@ class Metrics(fleet_case.FleetCase):
                 expression = target["expr"].replace("$fleet", "katydid").replace("$__rate_interval", "5m")
                 reported[panel["title"]] = fleet.wait_until(lambda: [value for value in prometheus.values(expression) if value >= -1],
                                                         60, f"{panel['title']} has data")
-        for title, value in {"Jobs failing": 1, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
+        for title, value in {"Jobs failing": 2, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
             self.assertEqual(reported[title], [value], title)
 
     def test_prometheus_sees_failing_job_and_dead_node(self):
@@ -123,6 +123,10 @@ class Metrics(fleet_case.FleetCase):
         self.assertEqual(prometheus.values(success), [first_s] * 2)
         failures = 'sum(max by (node) (katydid_outcomes_total{outcome="failed", reason="exit"}))'
         fleet.wait_until(lambda: prometheus.values(failures) == [2], 60, "each failure is counted once")
+        def failing():  # `nightly` cannot run without its node
+            return {labels["name"] for labels, _ in prometheus.query("katydid_job_failing > 0")}
+        fleet.wait_until(lambda: failing() == {"lab/broken", "nightly"}, 60, "both jobs are failing")
+        self.assertEqual({job["name"] for job in first.parts("/v1/jobs", "job") if job["needs_attention"]}, failing())
         self.check_dashboard(prometheus)
 
         names = set(re.findall(r"\bkatydid_\w+", read(TOOLS, "katydid.rules.yml")))
