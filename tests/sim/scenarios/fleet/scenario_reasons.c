@@ -91,6 +91,7 @@ static struct report run_all_jobs(bool is_scrambled)
     scenario_cancel(node, "long");
     scenario_until(sim, "2026-09-22 10:04:29");
     scenario_delete(node, "busy"); // after its next run was claimed
+    scenario_define(node, &(struct sim_job){.name = "ok", .every_ms = SECONDS(45)}); // likewise
     sim_run(sim, SECONDS(10));
     drain(node, false);
     sim_run(sim, MINUTES(2));
