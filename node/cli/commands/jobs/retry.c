@@ -3,6 +3,7 @@
 // The request has the old run's root, so the chain goes on. It also holds what the old run was given, because
 // its trigger may have expired: the event's data, the overrides of a manual run, and the upstream runs and
 // values.
+#include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
@@ -16,6 +17,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
@@ -68,6 +70,9 @@ static int find_run(struct repeat *repeat, const char *typed)
     repeat->typed = run->has_run
                         ? arena_text_format(&repeat->arena, "%s", print_hex(&run->run, RUN_ID_SIZE).text)
                         : typed;
+    if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
+        return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
+                             typed);
     if (run->status == LEDGER_OPEN)
         return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel`",
                              repeat->job);
@@ -96,6 +101,35 @@ static void add_due(struct repeat *repeat, int64_t due_ms)
 
 // ---- what the old run was given ----
 
+// Returns true if the event may start the job. Any node can sign an event, and the agent chooses which one we
+// see, so without this check the operator's signature would pass on data that the runner refuses.
+static bool accepts_event(const struct session *session, const struct event_record *event,
+                          const struct record_id *id, const struct node_id *signer,
+                          const struct directory_node *node)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    const struct permission_request request = {.record = &id->hash,
+                                               .action = SCOPE_TRIGGER,
+                                               .namespace_name = event->namespace_name,
+                                               .stamp = event->stamp,
+                                               .authority_number = event->authority_number};
+    char name[NAME_JOB_SIZE];
+    name_join_job(event->namespace_name, event->name, name);
+    if (node ? node->is_revoked
+             : permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) !=
+                   PERMISSION_GRANTED)
+        return false;
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        if (trigger->kind == DEFINITION_EVENT && name_glob(trigger->name, name) &&
+            trigger->from != (node ? DEFINITION_FROM_OPERATORS : DEFINITION_FROM_NODES) &&
+            (!node || (labels_cover(&node->labels, &trigger->where) &&
+                       (!trigger->node[0] || strcmp(trigger->node, node->name) == 0))))
+            return true;
+    }
+    return false;
+}
+
 static int copy_event(struct repeat *repeat, struct bytes record)
 {
     struct session *session = &repeat->session;
@@ -117,7 +151,11 @@ static int copy_event(struct repeat *repeat, struct bytes record)
         return print_failure("the event of that run of %s cannot be verified; use `katydid run %s --data`",
                              repeat->job, repeat->job);
     name_join_job(event.namespace_name, event.name, name);
-    add_due(repeat, repeat->run->root.time_ms);
+    if (!accepts_event(session, &event, &id, &envelope.signer, node))
+        return print_failure("%s does not accept the event %s from %s, so that run cannot be repeated; use "
+                             "`katydid run %s --data`",
+                             repeat->job, name_short_job(name), by ? by->name : node->name, repeat->job);
+    add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
     repeat->request.data = event.data;
@@ -335,6 +373,20 @@ static int choose_tasks(struct repeat *repeat)
     return COMMAND_DONE;
 }
 
+// Shows what is about to be signed, because the agent has chosen it, and not the user.
+static void print_request(const struct repeat *repeat)
+{
+    const struct run_request *request = &repeat->request;
+    print_line("retrying %s", repeat->job);
+    if (request->data.size)
+        print_line("  data      %.*s", (int)request->data.size, (const char *)request->data.data);
+    for (size_t i = 0; i < request->argument_count; i++)
+        print_line("  argument  %s", request->arguments[i]);
+    for (size_t i = 0; i < request->variable_count; i++)
+        print_line("  variable  %s", request->variables[i]);
+    fflush(stdout);
+}
+
 int commands_retry(const struct command_line *line)
 {
     CLEANUP(repeat_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
@@ -370,5 +422,7 @@ int commands_retry(const struct command_line *line)
         RETURN_IF_ERROR(
             sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
     }
+    if (!command_line_has(line, "json") && !session->is_printing)
+        print_request(&repeat);
     return run_request_submit(line, session, request);
 }

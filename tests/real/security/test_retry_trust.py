@@ -1,0 +1,59 @@
+# test_retry_trust.py - `retry` signs what an agent reports, so it must not sign what the operator did not ask for.
+import os
+import socket
+import threading
+
+import fleet
+import fleet_case
+
+
+def relay(source, target, old=b"", new=b""):
+    """Copies one direction of a connection, and replaces the first `old` with `new`."""
+    while data := source.recv(65536):
+        if old and old in data:
+            data, old = data.replace(old, new, 1), b""
+        target.sendall(data)
+    target.shutdown(socket.SHUT_WR)
+
+
+class Retry(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+
+    def test_run_of_another_job_is_not_signed(self):
+        for name in ("good", "evil"):
+            self.node.add(name, "--every", "30d", "--", "false")
+            self.node.run("run", name, "--wait", status=fleet.FAILED)
+        path = os.path.join(self.node.directory, "control")
+        os.rename(path, path + "2")
+        with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as agent:
+            listener.bind(path)
+            listener.listen()
+            agent.connect(path + "2")
+
+            def serve():
+                with listener.accept()[0] as client:
+                    threading.Thread(target=relay, args=(client, agent, b"main/good", b"main/evil"), daemon=True).start()
+                    relay(agent, client)
+
+            server = threading.Thread(target=serve, daemon=True)
+            server.start()
+            try:
+                answer = self.node.run("retry", "good", status=fleet.FAILED)
+                server.join(10)
+            finally:
+                os.rename(path + "2", path)
+        self.assertIn("a run of evil instead of good", answer.stderr)
+
+    def test_event_that_the_job_does_not_accept_is_not_passed_on(self):
+        self.node.add("deploy", "--event", "push", "--event-from", "nodes", "--", "false")
+        self.node.run("emit", "push", "--as-node", "--data", "v1")
+        run = fleet.wait_until(lambda: self.node.ended("deploy", "failed"), 20, "deploy failed")[0]["run"]
+        self.assertIn("data      v1", self.node.run("retry", run, "--wait", status=fleet.FAILED).stdout)
+        for change in (("--event-from", "operators"), ("--event", "other", "--event-from", "any")):
+            self.node.run("set", "deploy", *change)
+            self.assertIn("does not accept the event push", self.node.run("retry", run, status=fleet.FAILED).stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
