@@ -182,7 +182,13 @@ int check_due(struct check *check)
     if (start->zone_shift_ms && !depends_on_zone(check))
         return check_deny(check, REASON_NOT_A_DUE_TIME);
     // A schedule stamped in the future was signed with a wrong clock, so treat it as already in effect.
-    if (stamp_wall_ms(check->definition.since) > check_wall_ms(check))
+    // The network process could claim any clock offset, so a negative one counts only where it costs a
+    // period.
+    const bool is_interval = start->trigger < check->definition.trigger_count &&
+                             check->definition.triggers[start->trigger].kind == DEFINITION_EVERY;
+    const int64_t wall_ms =
+        is_interval ? check_wall_ms(check) : MAX_OF(check_wall_ms(check), check->context->wall_ms);
+    if (stamp_wall_ms(check->definition.since) > wall_ms)
         check->definition.since = stamp_of_wall_ms(start->due_ms - 1);
     if (check_is_manual(check)) {
         const int outcome = verify_manual_run(check);

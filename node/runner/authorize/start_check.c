@@ -291,11 +291,13 @@ static int rule_at_most_once(struct check *check)
 
 static int rule_environment(struct check *check)
 {
+    if (check_inputs(check))
+        return CHECK_DENIED;
     for (size_t i = 0; i < check->definition.environment_count; i++)
         if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==
             0)
             return check_deny(check, REASON_VARIABLE_RESERVED, check->definition.environment[i].key);
-    return check_inputs(check);
+    return 0;
 }
 
 static int (*const RULES[])(struct check *check) = {

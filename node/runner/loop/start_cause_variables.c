@@ -112,11 +112,11 @@ static void add_word(struct buffer *words, const char *word)
     buffer_add_text(words, word);
 }
 
-static void add_upstream(struct environment *environment, const struct proofs_cause *upstream)
+static void add_upstream(struct environment *environment, const struct check *check)
 {
     struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
-    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && upstream->results[i]; i++) {
-        const struct proofs_result *result = upstream->results[i];
+    for (size_t i = 0; i < check->upstream_count; i++) {
+        const struct proofs_result *result = check->upstream->results[i];
         char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
         if (!run_id_equal(&result->run, &(struct run_id){{0}}))
             hex_encode(result->run.b, RUN_ID_SIZE, run);
@@ -219,5 +219,5 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->file_change)
         add_files(environment, check);
     if (check->upstream)
-        add_upstream(environment, check->upstream);
+        add_upstream(environment, check);
 }

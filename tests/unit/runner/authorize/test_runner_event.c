@@ -206,6 +206,8 @@ static void event_with_wrong_name_or_time_is_denied(void **state)
     event.stamp = stamp_of_wall_ms(clock_wall_ms() - 7200000);
     start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "before this schedule began");
+    start.clock_offset_ms = -clock_wall_ms(); // makes the schedule look postdated
+    support_attack_denied(runner, &start, 4, "before this schedule began");
 }
 
 static void event_from_unauthorized_signer_is_denied(void **state)

@@ -204,6 +204,21 @@ static void each_run_of_a_range_proves_one_start(void **state)
     buffer_deinit(&envelope);
 }
 
+static void surplus_result_does_not_reach_the_command(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK),
+                               surplus = result_of("main/stranger", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    assert_true(send_proof(runner, &runner->node, &surplus, &start.cause_record, 1));
+    (void)support_runner_run(runner, &start);
+    struct buffer output = support_runner_output(runner);
+    assert_true(bytes_equal(buffer_view(&output), bytes_of_text("after main/up\n")));
+    buffer_deinit(&output);
+}
+
 static void same_result_starts_the_job_once(void **state)
 {
     struct support_runner *runner = *state;
@@ -267,17 +282,12 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(start_without_upstream_result_is_refused),
-        TEST(result_of_wrong_job_or_outcome_is_denied),
-        TEST(cause_not_matching_the_result_is_denied),
-        TEST(result_of_a_single_shard_is_rejected),
-        TEST(result_not_signed_by_a_node_is_rejected),
-        TEST(result_older_than_the_schedule_is_denied),
-        TEST(task_of_one_node_starts_no_single_job),
-        TEST(each_run_of_a_range_proves_one_start),
-        TEST(same_result_starts_the_job_once),
-        TEST(fan_in_needs_all_upstream_results),
-        TEST(dependent_starts_are_rate_limited_per_hour),
+        TEST(start_without_upstream_result_is_refused),  TEST(result_of_wrong_job_or_outcome_is_denied),
+        TEST(cause_not_matching_the_result_is_denied),   TEST(result_of_a_single_shard_is_rejected),
+        TEST(result_not_signed_by_a_node_is_rejected),   TEST(result_older_than_the_schedule_is_denied),
+        TEST(task_of_one_node_starts_no_single_job),     TEST(each_run_of_a_range_proves_one_start),
+        TEST(surplus_result_does_not_reach_the_command), TEST(same_result_starts_the_job_once),
+        TEST(fan_in_needs_all_upstream_results),         TEST(dependent_starts_are_rate_limited_per_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
