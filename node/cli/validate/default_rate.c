@@ -16,6 +16,7 @@ enum { SAMPLE_COUNT = 64 }; // due times among which the shortest interval is so
 struct pace { // how many runs an upstream job can have in an hour
     char job[NAME_JOB_SIZE];
     uint32_t usual, peak;           // by its schedule alone; and with catch-up, events and a margin
+    bool has_tasks, is_per_node;    // its runs are fan-outs; they take place on every node
     const struct definition *draft; // borrowed; its definition if that is about to be signed too
 };
 
@@ -76,6 +77,8 @@ static void measure(const struct definition *definition, struct pace *pace)
     CLEANUP(preview_close) struct preview preview = {0};
     struct preview_error error;
     pace->usual = pace->peak = 0;
+    pace->has_tasks = definition->fanout.kind != 0;
+    pace->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (preview_open_definition(definition, "UTC", &preview, &error) == 0)
         for (size_t i = 0; i < preview.due_count; i++)
             add_schedule(definition, shortest_interval_ms(preview.dues[i]), pace);
@@ -157,6 +160,20 @@ static void warn_if_too_low(const struct paces *paces, const struct definition *
             name_short_job(upstream.job), upstream.usual, definition->name, definition->rate);
 }
 
+static void warn_of_inputs(const struct paces *paces, const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->input_count; i++) {
+        const struct definition_input *input = &definition->inputs[i];
+        const struct pace *upstream = find(paces, input->job);
+        if (upstream &&
+            (upstream->has_tasks || (upstream->is_per_node && definition->spread != DEFINITION_SPREAD_ALL)))
+            print_notice(
+                "%s can get no value for %s, because the runs of %s have several tasks; without a default "
+                "(--env), its runs are denied",
+                definition->name, input->variable, name_short_job(input->job));
+    }
+}
+
 int default_rate_choose(struct job_schema_job *jobs, size_t count, struct session *session)
 {
     CLEANUP(paces_deinit) struct paces paces = {0};
@@ -179,7 +196,9 @@ int default_rate_choose(struct job_schema_job *jobs, size_t count, struct sessio
         for (size_t i = 0; i < count; i++)
             has_changed |= !is_given[i] && raise_rate(&paces, &jobs[i].definition);
     }
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         warn_if_too_low(&paces, &jobs[i].definition);
+        warn_of_inputs(&paces, &jobs[i].definition);
+    }
     return COMMAND_DONE;
 }

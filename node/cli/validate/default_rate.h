@@ -11,8 +11,9 @@
 #include "node/cli/client/session.h"
 #include "node/cli/jobfile/job_schema_parser.h"
 
-// Sets the rate of each of `jobs` that has none, and warns of one that is too low. Upstream jobs are looked
-// up in `jobs`, then in the fleet. Returns a command_status and prints errors to stderr.
+// Sets the rate of each of `jobs` that has none, and warns of one that is too low and of inputs that can have
+// no value. Upstream jobs are looked up in `jobs`, then in the fleet. Returns a command_status and prints
+// errors to stderr.
 int default_rate_choose(struct job_schema_job *jobs, size_t count, struct session *session) WARN_UNUSED;
 
 #endif

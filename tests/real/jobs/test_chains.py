@@ -70,6 +70,12 @@ class OneNode(fleet_case.FleetCase):
         self.assertEqual([job["name"] for job in self.node.ask("graph", "a")["items"] if job["missing"]], ["b"])
         self.assertIn('"a" -> "join"', self.node.run("graph", "--dot").stdout)
 
+    def test_input_from_a_job_with_several_tasks_gets_a_warning(self):
+        for name, options, is_warned in (("one", (), False), ("all", ("--spread", "all"), True), ("cut", ("--shards", "2"), True)):
+            self.node.add(name, "--every", "30d", *options, "--", "true")
+            answer = self.node.run("add", f"use-{name}", "--after", name, "--input", f"V={name}.v", *fleet.USER, "--", "true")
+            self.assertEqual("can get no value for V" in answer.stderr, is_warned, answer.stderr)
+
     def test_retry_continues_a_diamond_with_the_old_inputs(self):
         self.node.add("build", "--every", "30d", "--shell", 'echo "id=$KATYDID_RUN" >> "$KATYDID_OUTPUT"')
         self.node.add("test", "--after", "build", "--input", "ID=build.id", "--shell",

@@ -23,6 +23,7 @@
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/join_key.h"
 #include "node/os/clock.h"
+#include "proto/base/text.h"
 
 enum {
     CHECK_NEXT_COUNT = 5,
@@ -136,7 +137,8 @@ static json_t *list_triggers(const struct job_schema_job *job, const struct prev
                      "; `apply` decides how their runs are paired, because not all are in these files");
         json_array_append_new(list, document_text(words));
         if (!is_json)
-            wrap_field(i ? "  or      " : "  when    ", "%s", words);
+            wrap_field(i ? "  or      " : "  when    ", "%s",
+                       !i && text_after(words, "when ") ? text_after(words, "when ") : words);
     }
     return list;
 }
@@ -162,6 +164,8 @@ static json_t *check_job(const struct job_schema_job *given, bool is_json)
     if (modifiers[0] && !is_json)
         wrap_field("  but     ", "%s", modifiers);
     job_spread_explain(&definition->fanout, fanout);
+    if (definition->spread == DEFINITION_SPREAD_ALL)
+        snprintf(fanout, sizeof fanout, "on every matching node");
     json_object_set_new(object, "runs", document_text_or_null(fanout));
     if (fanout[0] && !is_json)
         wrap_field("  runs    ", "%s", fanout);

@@ -70,7 +70,8 @@ static void report_run(struct chain *chain, const struct control_run *row)
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     if (!is_ok && row->has_run)
-        log = print_format("; see `katydid logs %s`, then `katydid retry %s`", print_hex(&row->run, 4).text,
+        log = print_format("; see `katydid %s %s`, then `katydid retry %s`", row->started_ms ? "logs" : "why",
+                           row->started_ms ? print_hex(&row->run, 4).text : name_short_job(row->job),
                            print_hex(&row->run, 4).text);
     print_line("%s: %s%s%s%s%s%s%s", name_short_job(row->job), ledger_status_text(row->status),
                is_ok ? "" : ": ", is_ok ? "" : reason_text(row->reason).text, row->node[0] ? ", on " : "",
