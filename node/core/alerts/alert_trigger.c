@@ -168,8 +168,10 @@ static bool is_covered(const struct scan *scan, const struct job *job, const str
         return true;
     if (find_home(scan, job, report, &home))
         return node_covers(scan, &home, at_ms);
-    for (const struct directory_node *node = NULL; (is_lasting || !job->spec.runs_anywhere) &&
-                                                   (node = jobs_next_node(scan->schedule->jobs, job, node));)
+    const bool needs_nodes =
+        is_lasting || !job->spec.runs_anywhere || job->spec.fanout_kind == SPREAD_ROLLING;
+    for (const struct directory_node *node = NULL;
+         needs_nodes && (node = jobs_next_node(scan->schedule->jobs, job, node));)
         if (node_covers(scan, &node->id, at_ms))
             return true;
     return false;

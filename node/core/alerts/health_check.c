@@ -114,7 +114,8 @@ static int64_t next_retry_ms(const struct schedule *schedule, const struct job *
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         struct retry retry;
-        if (ledger_status_is(due->status, LEDGER_IS_FAILURE) &&
+        // A stopped rollout has its next attempt claimed too, but only `katydid resume` starts it
+        if (ledger_status_is(due->status, LEDGER_IS_FAILURE) && !jobs_is_fanout(job, &due->key.target) &&
             retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
             (!first_ms || retry.start_ms < first_ms))
             first_ms = retry.start_ms;

@@ -452,6 +452,36 @@ static void node_with_many_jobs_causes_one_alert_and_one_on_return(void **state)
     scenario_end(sim);
 }
 
+static void rollouts_that_wait_for_a_node_share_its_alert(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    sim_node_power_cut(sim->nodes[2]);
+    define_once(sim, 60, (struct sim_job){.name = "a", .parts = {.kind = SPREAD_ROLLING}});
+    define_once(sim, 60, (struct sim_job){.name = "b", .parts = {.kind = SPREAD_ROLLING}});
+    sim_run(sim, MINUTES(30));
+    assert_true(ask(sim->nodes[0], "a", CONTROL_STATUS).is_named);
+    assert_string_equal(alerts(sim), "f");
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(scenario_starts(sim, "a"), 3);
+    assert_quiet(sim);
+    assert_string_equal(alerts(sim), "fr");
+    scenario_end(sim);
+}
+
+static void stopped_rollout_has_no_pending_retry(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    define_once(sim, 10,
+                (struct sim_job){.name = "a", .parts = {.kind = SPREAD_ROLLING}, .work = {"exit=1"}});
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(ask(sim->nodes[0], "a", CONTROL_JOBS).health, HEALTH_FAILED);
+    assert_int_equal(ask(sim->nodes[0], "a", CONTROL_JOBS).retry_ms, 0);
+    scenario_end(sim);
+}
+
 static void short_outage_causes_one_alert_for_all_missed_runs(void **state)
 {
     (void)state;
@@ -508,6 +538,8 @@ int main(void)
         cmocka_unit_test(skipped_run_does_not_hide_a_failure),
         cmocka_unit_test(healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts),
         cmocka_unit_test(node_with_many_jobs_causes_one_alert_and_one_on_return),
+        cmocka_unit_test(rollouts_that_wait_for_a_node_share_its_alert),
+        cmocka_unit_test(stopped_rollout_has_no_pending_retry),
         cmocka_unit_test(short_outage_causes_one_alert_for_all_missed_runs),
         cmocka_unit_test(node_that_may_sleep_is_reported_only_for_real_failures),
     };
