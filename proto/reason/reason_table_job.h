@@ -55,6 +55,7 @@
         "expire (--rate)") \
     ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
     ROW(RATE_EXPIRED, OTHER, "expired while waiting for the limit of {limit:number} runs an hour (--rate)") \
+    ROW(TRIGGERS_EDITED, OTHER, "was still waiting to start when the job's triggers were changed") \
     /* Overdue jobs */ \
     ROW(UPSTREAM_MISSING, OTHER, "it depends on {upstream:job}, which does not exist") \
     ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} on this node was {outcome}") \

@@ -34,6 +34,7 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
@@ -350,8 +351,10 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     if (!job)
         return;
     int64_t end_ms = schedule_end_ms(ingest, job, row);
-    if (end_ms != INT64_MAX)
+    if (end_ms != INT64_MAX) {
+        dropped_end_schedule(ingest->schedule, job, !row->active || row->incarnation != job->incarnation);
         suspension_end(ingest->schedule, job, end_ms);
+    }
     if (!row->active) {
         apply_deletion(ingest, job);
         return;

@@ -24,6 +24,7 @@ bool outcomes_is_outage(const char *reason)
     switch (reason_code(reason)) {
     case REASON_NO_ELIGIBLE_NODE:
         return reason_find(reason, REASON_NODE_OFFLINE) || reason_find(reason, REASON_NODE_NOT_SEEN);
+    case REASON_ROLLOUT_AWAITS_NODES:
     case REASON_CLAIM_ABANDONED:
     case REASON_MACHINE_SUSPENDED:
     case REASON_SUSPENDED_TOO_LONG:
@@ -83,6 +84,7 @@ static bool is_intended(const char *reason)
     case REASON_ZONE_RULES_CHANGED:
     case REASON_SCHEDULE_CHANGED_AFTER_CLAIM:
     case REASON_SCHEDULE_CHANGED_BEFORE_START:
+    case REASON_TRIGGERS_EDITED: // while paused; otherwise the record says `missed`
     case REASON_DELETED_BEFORE_START:
     case REASON_JOB_DELETED:
         return true;

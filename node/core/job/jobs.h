@@ -37,7 +37,15 @@ struct trigger_drops {
     int64_t first_ms;
     // Wall time of the last dropped event; if it is after the trigger's cursor, no skip record covers it yet
     int64_t last_ms;
-    uint64_t count; // number of events dropped since first_ms
+    uint64_t count;       // number of events dropped since first_ms
+    uint64_t throttle_ms; // the trigger's settings at the last drop; an edit may have replaced them since
+    uint32_t rate;
+};
+
+// The causes that had no run yet at the trigger's last scan. Written by triggers/dropped_causes.c.
+struct trigger_waiting {
+    int64_t first_ms, last_ms; // wall times at which they arose
+    uint64_t count;
 };
 
 struct trigger_fill_in { // written by triggers/interval_fill_in.c
@@ -72,6 +80,7 @@ struct trigger_state {
     struct trigger_join *join; // owned; NULL for other triggers, and while the job's zone is missing
     struct cursor cursor;
     struct trigger_drops drops;
+    struct trigger_waiting waiting;
     struct trigger_fill_in fill_in;
     char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
 };

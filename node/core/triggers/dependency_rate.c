@@ -37,6 +37,9 @@ void rate_scan_init(struct rate_scan *scan, struct schedule *schedule, struct jo
     *scan = (struct rate_scan){.schedule = schedule,
                                .job = job,
                                .give_up_ms = MAX_OF(give_up_ms, completions_expiring_ms(schedule->sources))};
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (cause_trigger_kind(schedule->sources, job, i) == DEFINITION_AFTER)
+            dropped_clear_waiting(&job->triggers[i]);
 }
 
 static bool is_recent(const struct rate_scan *scan, const struct attempts_row *due)
@@ -102,7 +105,9 @@ bool rate_scan_admit(struct rate_scan *scan, const struct attempts_key *key,
                        reason_make(REASON_RATE_EXPIRED, budget->rate).packed);
     else if (!may_wait)
         *APPEND(scan->drops, scan->drop_count, scan->drop_capacity) = (struct rate_drop){ended_ms, *key};
-    else if (!scan->waiting_serial)
+    else
+        dropped_add_waiting(&scan->job->triggers[key->trigger], ended_ms);
+    if (may_wait && !scan->waiting_serial)
         scan->waiting_serial = item->serial;
     return false;
 }

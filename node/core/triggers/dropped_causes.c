@@ -19,23 +19,25 @@ bool dropped_is_unwritten(const struct trigger_state *state)
     return state->drops.count && state->drops.last_ms > state->cursor.decided_ms;
 }
 
+static void write_skip(struct schedule *schedule, struct job *job, const struct attempts_key key,
+                       int64_t last_ms, const struct ledger_skip *skip)
+{
+    // A skip record needs a millisecond for each item that it counts
+    schedule_write_skip(schedule, job, &key, MAX_OF(last_ms, key.due_ms + (int64_t)skip->count - 1), skip);
+}
+
 static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct trigger_state *state = &job->triggers[trigger];
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *settings = &definition->triggers[trigger];
     // While events also wait for the rate limit, either can be the cause, and `missed` is the safer outcome
-    const bool is_throttled = settings->throttle_ms && !state->warning;
-    const struct reason reason =
-        is_throttled ? reason_make(REASON_EVENT_THROTTLED, settings->throttle_ms)
-                     : reason_make(REASON_RATE_EXPIRED, definition_rate(definition, settings));
-    const struct attempts_key key = schedule_key(schedule, job, state, state->drops.first_ms);
+    const bool is_throttled = state->drops.throttle_ms && !state->warning;
+    const struct reason reason = is_throttled ? reason_make(REASON_EVENT_THROTTLED, state->drops.throttle_ms)
+                                              : reason_make(REASON_RATE_EXPIRED, state->drops.rate);
     const struct ledger_skip skip = {.count = state->drops.count,
                                      .status = is_throttled ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = reason.packed};
-    // A skip record needs a millisecond for each item that it counts
-    const int64_t last_ms = MAX_OF(state->drops.last_ms, state->drops.first_ms + (int64_t)skip.count - 1);
-    schedule_write_skip(schedule, job, &key, last_ms, &skip);
+    write_skip(schedule, job, schedule_key(schedule, job, state, state->drops.first_ms), state->drops.last_ms,
+               &skip);
     cursor_merge(&state->cursor, state->drops.last_ms);
     state->drops.reported_ms = schedule->self->now_ms;
 }
@@ -43,7 +45,9 @@ static void write_range(struct schedule *schedule, struct job *job, uint16_t tri
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
     struct trigger_state *state = &job->triggers[trigger];
-    const uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const uint64_t throttle_ms = definition->triggers[trigger].throttle_ms;
+    const uint32_t rate = definition_rate(definition, &definition->triggers[trigger]);
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
@@ -56,6 +60,39 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
     }
     state->drops.count++;
     state->drops.last_ms = at_ms;
+    state->drops.throttle_ms = throttle_ms;
+    state->drops.rate = rate;
+}
+
+void dropped_clear_waiting(struct trigger_state *state)
+{
+    state->waiting = (struct trigger_waiting){0};
+}
+
+void dropped_add_waiting(struct trigger_state *state, int64_t at_ms)
+{
+    struct trigger_waiting *waiting = &state->waiting;
+    waiting->first_ms = waiting->count++ ? MIN_OF(waiting->first_ms, at_ms) : at_ms;
+    waiting->last_ms = MAX_OF(waiting->last_ms, at_ms);
+}
+
+void dropped_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted)
+{
+    struct ledger_skip skip = {.status = LEDGER_MISSED, .reason = REASON_CONST(TRIGGERS_EDITED)};
+    if (is_deleted)
+        skip = (struct ledger_skip){.status = LEDGER_CANCELLED, .reason = REASON_CONST(JOB_DELETED)};
+    else if (job->spec.is_paused)
+        skip.status = LEDGER_SKIPPED;
+    for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        if (dropped_is_unwritten(state))
+            write_range(schedule, job, i);
+        skip.count = state->waiting.count;
+        if (skip.count)
+            write_skip(schedule, job, schedule_key(schedule, job, state, state->waiting.first_ms),
+                       state->waiting.last_ms, &skip);
+        dropped_clear_waiting(state);
+    }
 }
 
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -83,6 +120,7 @@ bool dropped_leave_to_owner(const struct schedule *schedule, struct job *job, ui
         return false;
     if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
         job->triggers[trigger].drops = (struct trigger_drops){0};
+        dropped_clear_waiting(&job->triggers[trigger]);
         (void)jobs_set_warning(&job->triggers[trigger], "");
     }
     return true;

@@ -189,6 +189,7 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
     close_blocked(schedule, job, trigger);
     if (dropped_leave_to_owner(schedule, job, trigger))
         return;
+    dropped_clear_waiting(state);
     if (!schedule->self->events.count && !state->warning && !dropped_is_unwritten(state))
         return;
     collect_matches(schedule, job, trigger, &found);
@@ -197,8 +198,13 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
                          schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
     record_dropped(schedule, job, trigger, &found);
     report_capped(schedule, job, trigger, &found);
-    for (size_t i = 0; i < found.count; i++)
-        if (found.items[i].decision == EVENT_THROTTLE_STARTS &&
-            !is_in_doubt(schedule, job, trigger, found.events[i]))
-            (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
+    for (size_t i = 0; i < found.count; i++) {
+        const enum event_throttle decision = found.items[i].decision;
+        bool is_waiting = decision == EVENT_THROTTLE_WAITS ||
+                          (decision == EVENT_THROTTLE_CAPPED && !is_dropped(schedule, &found, i));
+        if (decision == EVENT_THROTTLE_STARTS && !is_in_doubt(schedule, job, trigger, found.events[i]))
+            is_waiting = !schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
+        if (is_waiting)
+            dropped_add_waiting(state, found.items[i].at_ms);
+    }
 }

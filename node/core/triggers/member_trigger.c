@@ -38,14 +38,15 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
 {
     const struct member_events *events = &schedule->sources->member_events;
     struct trigger_state *state = &job->triggers[trigger];
-    if (dropped_leave_to_owner(schedule, job, trigger) ||
-        (!events->change_count && !state->warning && !dropped_is_unwritten(state)))
+    if (dropped_leave_to_owner(schedule, job, trigger))
+        return;
+    dropped_clear_waiting(state);
+    if (!events->change_count && !state->warning && !dropped_is_unwritten(state))
         return;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const uint32_t rate = definition_rate(definition, &definition->triggers[trigger]);
     const int64_t counted_ms = dropped_until_ms(state);
     size_t recent_count = cause_count_recent(schedule->sources, job, trigger);
-    bool has_waiting = false;
     for (size_t i = 0; i < events->change_count; i++) {
         const struct member_events_change *change = &events->changes[i];
         if (!matches_change(schedule, job, trigger, change) ||
@@ -58,11 +59,11 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
         if (recent_count < rate)
             recent_count += schedule_fire(schedule, job, trigger, &change->cause);
         else if (schedule->self->now_ms - change->at_now_ms < MEMBER_EVENTS_NEW_MS - LAST_MS)
-            has_waiting = true;
+            dropped_add_waiting(state, change->at_ms);
         else if (change->at_ms > counted_ms)
             dropped_add(schedule, job, trigger, change->at_ms);
     }
     dropped_flush(schedule, job, trigger);
     dropped_report_waiting(schedule, job, trigger,
-                           has_waiting ? reason_make(REASON_RATE_WAITING, "", rate).packed : "");
+                           state->waiting.count ? reason_make(REASON_RATE_WAITING, "", rate).packed : "");
 }

@@ -216,7 +216,8 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
         return;
     }
     if (reason_code(row->reason) == REASON_EVENT_THROTTLED ||
-        reason_code(row->reason) == REASON_RATE_EXPIRED) {
+        reason_code(row->reason) == REASON_RATE_EXPIRED ||
+        reason_code(row->reason) == REASON_TRIGGERS_EDITED) {
         outcomes->throttled_rows++;
         outcomes->throttled += (size_t)row->count;
         return;

@@ -76,6 +76,35 @@ static void runs_that_wait_for_the_rate_survive_restarts(void **state)
     scenario_end(sim);
 }
 
+static void edit_of_the_triggers_counts_what_waited_for_the_rate(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_EVENT = {.kind = DEFINITION_EVENT, .name = "main/go"};
+    for (size_t is_event = 0; is_event < 2; is_event++) {
+        struct sim *sim = scenario_begin(133, 3, "2026-09-22 10:00:20");
+        struct sim_job b = {.name = "b", .waits = is_event ? &ON_EVENT : &AFTER_A, .rate = 2};
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "a", .waits = &ON_EVENT});
+        scenario_define(sim->nodes[0], &b);
+        for (int i = 0; i < 7; i++) {
+            sim_run(sim, SECONDS(5));
+            assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", HOURS(1))),
+                             SIM_PUT_ADDED);
+        }
+        sim_run(sim, MINUTES(1));
+        b.waits = &ALERT;
+        scenario_define(sim->nodes[0], &b);
+        scenario_pause(sim->nodes[0], "a");
+        sim_run(sim, HOURS(2));
+        size_t missed = 0;
+        scenario_request(sim->nodes[0],
+                         &(struct control_request){.kind = CONTROL_RUNS, .job = "main/b", .run = ""},
+                         count_missed, &missed);
+        assert_int_equal(scenario_starts(sim, "b"), 2);
+        assert_int_equal(missed, 5);
+        scenario_end(sim);
+    }
+}
+
 static void downstream_job_is_not_repeated_after_restart(void **state)
 {
     (void)state;
@@ -256,6 +285,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
         cmocka_unit_test(runs_that_wait_for_the_rate_survive_restarts),
+        cmocka_unit_test(edit_of_the_triggers_counts_what_waited_for_the_rate),
         cmocka_unit_test(downstream_job_is_not_repeated_after_restart),
         cmocka_unit_test(chain_survives_death_of_any_owner),
         cmocka_unit_test(fan_in_runs_once_per_shared_due_time),
