@@ -57,31 +57,6 @@ static bool is_awaited(const struct judged *judged)
     return judged->expected.demand != MODEL_FORBIDDEN && judged->expected.demand != MODEL_OPTIONAL;
 }
 
-// The grace begins again with a rerun, a retry or a run that is caught up; in a rollout, of any earlier task.
-static int64_t deadline_ms(const struct check *check, const struct judged *judged)
-{
-    const bool is_rolling = check->history->jobs[judged->task.job].placement == PLACE_ROLLING;
-    int64_t from_ms = judged->expected.due_ms;
-    for (const struct judged *other = is_rolling ? check->tasks : judged; other <= judged; other++)
-        if (other->task.job == judged->task.job && other->task.round == judged->task.round &&
-            (other->progress.attempt_count > 1 || other->progress.is_caught_up))
-            from_ms = MAX_OF(from_ms, other->progress.last_started_ms);
-    return from_ms + CROSSING_GRACE_MS + NOTICE_MS;
-}
-
-int64_t crossing_last_deadline_ms(const struct crossing_history *history)
-{
-    struct check check = {.history = history};
-    int64_t last_ms = 0;
-    judge_tasks(&check);
-    for (const struct judged *judged = check.tasks; judged < check.tasks + check.task_count; judged++)
-        if (is_awaited(judged) && done_ms(judged) == CROSSING_NEVER)
-            last_ms = MAX_OF(last_ms, deadline_ms(&check, judged));
-    return last_ms;
-}
-
-// --- status ---
-
 static bool is_named(const struct check *check, size_t job, int64_t from_ms, int64_t until_ms)
 {
     const struct crossing_history *history = check->history;
@@ -91,6 +66,33 @@ static bool is_named(const struct check *check, size_t job, int64_t from_ms, int
             return true;
     return false;
 }
+
+// The grace begins again with a rerun, a retry or a run that is caught up; in a rollout, of any earlier task.
+static int64_t deadline_ms(const struct check *check, const struct judged *judged)
+{
+    const bool is_rolling = check->history->jobs[judged->task.job].placement == PLACE_ROLLING;
+    int64_t from_ms = judged->expected.due_ms;
+    for (const struct judged *other = is_rolling ? check->tasks : judged; other <= judged; other++)
+        if (other->task.job == judged->task.job && other->task.round == judged->task.round &&
+            (other->progress.attempt_count > 1 || other->progress.is_caught_up))
+            from_ms = MAX_OF(from_ms, other->progress.last_started_ms);
+    return model_overdue_ms(check->history, judged->task, from_ms) + NOTICE_MS;
+}
+
+int64_t crossing_last_deadline_ms(const struct crossing_history *history)
+{
+    struct check check = {.history = history};
+    int64_t last_ms = 0;
+    judge_tasks(&check);
+    for (const struct judged *judged = check.tasks; judged < check.tasks + check.task_count; judged++)
+        if (is_awaited(judged) && done_ms(judged) == CROSSING_NEVER &&
+            !(history->has_default_grace &&
+              is_named(&check, judged->task.job, judged->expected.due_ms, CROSSING_NEVER)))
+            last_ms = MAX_OF(last_ms, deadline_ms(&check, judged));
+    return last_ms;
+}
+
+// --- status ---
 
 // Returns true if the same task of a later run had succeeded by then, which makes the job healthy again.
 static bool has_recovered(const struct check *check, const struct judged *judged, int64_t by_ms)
@@ -115,10 +117,16 @@ static void check_reported(const struct check *check, const struct judged *judge
                     ((!progress->attempt_count || progress->ended_ms <= until_ms) &&
                      has_recovered(check, judged, until_ms)),
                 "has not ended within the grace, and status does not name the job");
+    // Each node reports on its own tasks of a job on all nodes, which it cannot do while it is offline
+    const struct crossing_span outage = check->history->outage;
+    int64_t noticed_ms = progress->ended_ms + NOTICE_MS;
+    if (job->placement == PLACE_ALL && judged->task.task == check->history->down_node &&
+        progress->ended_ms <= outage.from_ms && outage.from_ms < noticed_ms)
+        noticed_ms = outage.until_ms + NOTICE_MS;
     if (progress->has_failed && !progress->is_doubtful && progress->ok_ms == CROSSING_NEVER)
         require(check, judged, SIM_RULE_REPORTED,
-                is_named(check, judged->task.job, due_ms, MAX_OF(until_ms, progress->ended_ms + NOTICE_MS)) ||
-                    has_recovered(check, judged, progress->ended_ms + NOTICE_MS),
+                is_named(check, judged->task.job, due_ms, MAX_OF(until_ms, noticed_ms)) ||
+                    has_recovered(check, judged, noticed_ms),
                 "failed, and status does not name the job");
 }
 
@@ -127,7 +135,8 @@ static bool went_well(const struct check *check, const struct judged *judged)
 {
     const struct crossing_job *job = &check->history->jobs[judged->task.job];
     if (judged->progress.attempt_count)
-        return judged->progress.ok_ms < judged->expected.due_ms + CROSSING_GRACE_MS - MODEL_SETTLE_MS;
+        return judged->progress.ok_ms <
+               judged->expected.due_ms + model_grace_ms(check->history, judged->task.job) - MODEL_SETTLE_MS;
     return judged->expected.demand == MODEL_FORBIDDEN && !job->has_window;
 }
 
@@ -175,10 +184,13 @@ static void check_demand(const struct check *check, const struct judged *judged)
     if (job->parents && progress->attempt_count && job->pause.from_ms == CROSSING_NEVER)
         require(check, judged, rule, progress->started_ms >= judged->expected.due_ms,
                 "started before its upstream runs had ended");
+    // `resume` retries the failed tasks of a rollout
+    const bool is_resumed = job->placement == PLACE_ROLLING && progress->started_ms < job->pause.until_ms &&
+                            job->pause.until_ms <= progress->last_started_ms;
+    const size_t allowed =
+        (size_t)(job->retry == RETRIES_NONE ? 1 : 1 + CROSSING_RETRY_COUNT) * (1U + is_resumed);
     if (progress->failure_count)
-        require(check, judged, SIM_RULE_RETRIES,
-                progress->failure_count <=
-                    1U + progress->is_doubtful + (job->retry == RETRIES_NONE ? 0U : CROSSING_RETRY_COUNT),
+        require(check, judged, SIM_RULE_RETRIES, progress->failure_count <= allowed + progress->is_doubtful,
                 "was retried too often");
 }
 
@@ -294,7 +306,8 @@ static void check_listing(const struct check *check, struct sim_node *node, size
         if (!(unfinished & round))
             require(check, judged, SIM_RULE_CLOSED, listing.ok & round,
                     "is not listed as ok, though its run was");
-        if (judged->progress.ok_ms == CROSSING_NEVER && listing.listed & round)
+        if (judged->progress.ok_ms == CROSSING_NEVER && listing.listed & round &&
+            (judged->progress.attempt_count || !model_may_lack_task(check->history, judged->task)))
             require(check, judged, SIM_RULE_CLOSED, listing.not_ok & round,
                     "did not succeed, but its run is listed as ok");
     }

@@ -17,7 +17,7 @@ enum {
     CROSSING_ROUND_MS = 60000,
     CROSSING_SHARD_COUNT = 3,
     CROSSING_RETRY_COUNT = 2,
-    CROSSING_GRACE_MS = 120000, // every job's --expect-within
+    CROSSING_GRACE_MS = 120000, // every job's --expect-within, unless the run has the default grace
     CROSSING_POLL_MS = 10000,   // interval at which `status` is asked
 };
 
@@ -62,6 +62,7 @@ struct crossing_poll {
 struct crossing_history {
     struct crossing_job jobs[CROSSING_JOB_COUNT_MAX]; // upstream jobs come first
     size_t job_count;
+    bool has_default_grace;
     size_t down_node;
     struct crossing_span outage;       // of down_node
     struct crossing_attempt *attempts; // owned; in start order

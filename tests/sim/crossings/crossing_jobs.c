@@ -168,7 +168,8 @@ void crossing_draw_jobs(struct crossing_world *world, size_t focus)
         struct crossing_definition *definition = &world->definitions[i];
         *job = draw_job(world, i);
         definition->job =
-            (struct sim_job){.name = strchr(job->name, '/') + 1, .expect_within_ms = CROSSING_GRACE_MS};
+            (struct sim_job){.name = strchr(job->name, '/') + 1,
+                             .expect_within_ms = world->history.has_default_grace ? 0 : CROSSING_GRACE_MS};
         place(sim, job, definition);
         sim_log(sim, "witness: %s runs as %s on nodes %#x", job->name,
                 crossing_value_name(CROSSING_PLACEMENT, job->placement), job->nodes);

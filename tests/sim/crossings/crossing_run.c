@@ -13,7 +13,8 @@ enum {
     JOIN_MS = 8000,
     EVENT_TTL_MS = 3600 * 1000,
     QUIET_MS = 40000, // the run ends when no command has run for this long, and every grace is over
-    END_MS = 30 * 60 * 1000,
+    END_MS = 90 * 60 * 1000,
+    DEFAULT_GRACE_SEEDS = 5, // one seed in this many leaves out --expect-within
 };
 
 struct disturbance {
@@ -239,6 +240,7 @@ struct sim_world_result crossing_run(uint64_t seed)
     world->sim = sim_new(seed, CROSSING_NODE_COUNT, START_WALL_MS);
     world->crossing = crossing_case_of(seed);
     world->history.outage = (struct crossing_span){CROSSING_NEVER, CROSSING_NEVER};
+    world->history.has_default_grace = seed % DEFAULT_GRACE_SEEDS == 0;
     crossing_witness_init(world);
     play(world);
     if (!world->sim->failure[0])

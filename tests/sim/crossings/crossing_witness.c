@@ -72,8 +72,10 @@ static void set_work(struct crossing_world *world, const struct crossing_attempt
     run->work = (struct sim_work){.for_ms = CROSSING_WORK_MS, .spread_ms = CROSSING_WORK_MS / 2};
     if (attempt->job != 0 || attempt->round != world->odd_round || attempt->task != world->odd_task)
         return;
-    if (command == COMMAND_OVERRUNS || command == COMMAND_HANGS)
-        run->work.for_ms = command == COMMAND_HANGS ? CROSSING_HANG_MS : CROSSING_OVERRUN_MS;
+    if (command == COMMAND_OVERRUNS)
+        run->work.for_ms = CROSSING_OVERRUN_MS;
+    if (command == COMMAND_HANGS)
+        run->work.for_ms = world->history.has_default_grace ? CROSSING_LONG_HANG_MS : CROSSING_HANG_MS;
     run->work.fails = command == COMMAND_FAILS_ONCE;
     run->work.exit_code = command == COMMAND_FAILS;
 }

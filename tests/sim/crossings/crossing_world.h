@@ -6,7 +6,12 @@
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_node.h"
 
-enum { CROSSING_WORK_MS = 2000, CROSSING_OVERRUN_MS = 75000, CROSSING_HANG_MS = 200000 };
+enum {
+    CROSSING_WORK_MS = 2000,
+    CROSSING_OVERRUN_MS = 75000,
+    CROSSING_HANG_MS = 200000,
+    CROSSING_LONG_HANG_MS = 14 * 60000, // outlasts the default grace of a scheduled run that waits for it
+};
 
 struct crossing_definition { // a job as the operator signs it, with the storage that it points into
     struct sim_job job;

@@ -1,6 +1,10 @@
 #include "tests/sim/crossings/reference_model.h"
 
-enum { PUNCTUAL_MS = 60000 }; // a start within this time needs no catch-up
+enum {
+    PUNCTUAL_MS = 60000, // a start within this time needs no catch-up
+    HOUR_MS = 3600 * 1000,
+    USUAL_MS = 20000, // the longest usual duration of a run, which is that of a rollout
+};
 
 static bool is_scheduled(const struct crossing_job *job)
 {
@@ -140,6 +144,15 @@ static struct model_expectation firing_of(const struct crossing_history *history
     return firing;
 }
 
+// A file's run that ends at the edge of a window may belong to either one. A node without such a run in the
+// window has no task in the join's run.
+bool model_may_lack_task(const struct crossing_history *history, struct model_task task)
+{
+    const struct crossing_job *job = &history->jobs[task.job];
+    return job->has_window && job->placement == PLACE_ALL && history->jobs[0].trigger == ON_FILE &&
+           firing_of(history, task).demand == MODEL_OPTIONAL;
+}
+
 // --- what can keep a task from running ---
 
 static void limit(struct model_expectation *expectation, enum model_demand demand, const char *why)
@@ -255,7 +268,7 @@ static void apply_outage(const struct crossing_history *history, struct model_ta
     if (!is_scheduled(job) || job->catch_up == CATCHES_UP_ALL ||
         !overlaps(history->outage, due_ms - MODEL_SETTLE_MS, waited_until_ms(history, task, due_ms)))
         return;
-    const int64_t window_ms = job->trigger == ON_ONE_TIME ? 3600 * 1000 : CROSSING_ROUND_MS;
+    const int64_t window_ms = job->trigger == ON_ONE_TIME ? HOUR_MS : CROSSING_ROUND_MS;
     const int64_t last_ms = job->catch_up == CATCHES_UP_NONE ? due_ms : due_ms + window_ms;
     const bool is_stranded = needs_down_node(history, task) && job->placement != PLACE_ROLLING;
     // A due time that is still queued when the owner changes is also subject to the window.
@@ -307,4 +320,35 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     if (history->jobs[task.job].placement == PLACE_ROLLING)
         apply_rollout(history, task, &expectation);
     return expectation;
+}
+
+// --- when a task is overdue (docs/alerts.md) ---
+
+int64_t model_grace_ms(const struct crossing_history *history, size_t job)
+{
+    if (!history->has_default_grace)
+        return CROSSING_GRACE_MS;
+    return history->jobs[job].trigger <= ON_INTERVAL ? HOUR_MS / 6 : HOUR_MS;
+}
+
+// By default a run gets three times the usual duration on top, and another day once it has started. Until
+// then the grace begins again whenever another run ends.
+int64_t model_overdue_ms(const struct crossing_history *history, struct model_task task, int64_t from_ms)
+{
+    if (!history->has_default_grace)
+        return from_ms + CROSSING_GRACE_MS;
+    int64_t usual_ms = USUAL_MS, until_ms = from_ms + model_grace_ms(history, task.job) + 3 * usual_ms;
+    for (size_t i = 0; i < history->attempt_count; i++) {
+        const struct crossing_attempt *attempt = &history->attempts[i];
+        if (!competes(history, attempt, task) || attempt->started_ms > until_ms)
+            continue;
+        if (attempt->round == task.round)
+            return until_ms + 24 * HOUR_MS;
+        if (attempt->ended_ms > until_ms)
+            continue;
+        usual_ms = MAX_OF(usual_ms, attempt->ended_ms - attempt->started_ms);
+        from_ms = MAX_OF(from_ms, attempt->ended_ms);
+        until_ms = from_ms + model_grace_ms(history, task.job) + 3 * usual_ms;
+    }
+    return until_ms;
 }

@@ -45,5 +45,10 @@ unsigned model_tasks(const struct crossing_history *history, size_t job,
                      size_t round); // bit set of the tasks of a run
 struct model_progress model_progress_of(const struct crossing_history *history, struct model_task task);
 struct model_expectation model_expect(const struct crossing_history *history, struct model_task task);
+// Returns true if it depends on a race whether the run has this task at all.
+bool model_may_lack_task(const struct crossing_history *history, struct model_task task);
+int64_t model_grace_ms(const struct crossing_history *history, size_t job); // no run is overdue before this
+// Returns the latest time at which an unfinished task becomes overdue, if its grace began at `from_ms`.
+int64_t model_overdue_ms(const struct crossing_history *history, struct model_task task, int64_t from_ms);
 
 #endif
