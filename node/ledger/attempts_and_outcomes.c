@@ -349,6 +349,15 @@ const struct attempt *attempts_open_attempt(const struct attempts_row *due)
     return attempts_open_above(due, 0);
 }
 
+int64_t attempts_first_claimed_ms(const struct attempts_row *due)
+{
+    int64_t first_ms = 0;
+    for (size_t i = 0; i < due->attempt_count; i++)
+        if (due->attempts[i].claimed_ms && (!first_ms || due->attempts[i].claimed_ms < first_ms))
+            first_ms = due->attempts[i].claimed_ms;
+    return first_ms;
+}
+
 uint32_t attempts_last_attempt(const struct attempts_row *due)
 {
     return due->attempt_count ? due->attempts[due->attempt_count - 1].number : 0;

@@ -151,6 +151,9 @@ const struct attempt *attempts_last_ended(const struct attempts_row *due);
 const struct attempt *attempts_find_assigned(const struct attempts_row *due);
 // Returns true if attempt `number` follows an attempt that is lost or has no result, rather than a failure.
 bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_key *key, uint32_t number);
+// Returns the wall time of the earliest claim, or 0 if none is known. After a failover that need not be the
+// first one in the row, because claims of the same attempt sort by run id.
+int64_t attempts_first_claimed_ms(const struct attempts_row *due);
 uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
 // Counts the attempts that `node` scheduled as the job's owner, plus those that it executed and for which no
 // claim record is known.

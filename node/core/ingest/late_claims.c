@@ -112,7 +112,7 @@ static bool is_stale(const struct ingest *ingest, const struct job *job, const s
     int64_t before_ms = ingest->self->wall_ms - LATE_CLAIMS_FOREIGN_MS;
     if (due->status != LEDGER_OPEN || !due->attempt_count || due->key.due_ms > before_ms)
         return false;
-    if (!hash_is_zero(&due->key.cause) && due->attempts[0].claimed_ms > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
+    if (!hash_is_zero(&due->key.cause) && attempts_first_claimed_ms(due) > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
         return false;
     return !takeover_is_running_here(ingest->takeovers, due) && !attempts_find_assigned(due) &&
            !schedule_is_waiting(job, &due->key);

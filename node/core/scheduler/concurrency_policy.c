@@ -47,6 +47,16 @@ static bool has_delayed_run(const struct schedule *schedule, const struct job *j
     return false;
 }
 
+// Returns true if the run is being repeated because its last attempt was lost with a node.
+static bool has_open_rerun(const struct job *job, const struct attempts_row *due)
+{
+    if (due->status > LEDGER_LOST || due->skip != LEDGER_OPEN || jobs_is_task(job, &due->key.target))
+        return false;
+    const struct attempt *ended = attempts_last_ended(due);
+    const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
+    return open && due->key.due_ms && attempts_is_rerun(&job->attempts, &due->key, open->number);
+}
+
 // Returns true while the job works off due times that passed during an outage, on any node. The runs that
 // had to wait for those belong to the backlog too, unless the job takes so long that it would never shrink.
 static bool is_catching_up(const struct schedule *schedule, const struct job *job,
@@ -65,9 +75,11 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->status == LEDGER_OPEN && due->attempt_count && !jobs_is_task(job, &due->key.target) &&
-            (start_time_is_caught_up(&due->key, due->attempts[0].claimed_ms) ||
+            (start_time_is_caught_up(&due->key, attempts_first_claimed_ms(due)) ||
              (can_shrink && due->key.due_ms &&
               due->key.due_ms == job->triggers[pending->key.trigger].behind_ms)))
+            return true;
+        if (runs_all && has_open_rerun(job, due))
             return true;
         if (attempts_find_fanout(due) && rollout_awaits_nodes(due)) // a node that returned runs its task
             return true;

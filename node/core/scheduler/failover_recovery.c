@@ -288,14 +288,6 @@ static int64_t plausible_ms(const struct schedule *schedule, int64_t at_ms)
     return at_ms > schedule->self->wall_ms + CLOCK_FAR_MS ? schedule->self->wall_ms : at_ms;
 }
 
-static int64_t first_claim_ms(const struct attempts_row *due)
-{
-    int64_t first_ms = INT64_MAX;
-    for (size_t i = 0; i < due->attempt_count; i++)
-        first_ms = MIN_OF(first_ms, due->attempts[i].claimed_ms);
-    return first_ms;
-}
-
 // Returns true if the scheduler has not reached this due time yet, that is, the due time lies after its
 // trigger's cursor. A claim for such a due time arrived after this node had promised the job to a new owner,
 // so it reserves nothing. The due time will be claimed as usual, unless it is due only by another node's
@@ -375,9 +367,9 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     } else if (due->status == LEDGER_OPEN && open) {
         plan.open = open;
         plan.attempt = open->number;
-        plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, due->attempts[0].claimed_ms);
-        plan.start_ms =
-            start_time_ms(schedule->jobs, job, &due->key, plausible_ms(schedule, first_claim_ms(due)));
+        plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, attempts_first_claimed_ms(due));
+        plan.start_ms = start_time_ms(schedule->jobs, job, &due->key,
+                                      plausible_ms(schedule, attempts_first_claimed_ms(due)));
         plan.first_ms =
             MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
     } else {

@@ -260,11 +260,6 @@ static void cancel_tasks(struct fanout *fanout)
     }
 }
 
-static int64_t claimed_ms(const struct attempts_row *due)
-{
-    return due->attempt_count ? due->attempts[0].claimed_ms : 0;
-}
-
 // Returns true if another run makes an idle rollout obsolete. For a stopped rollout that is any run in
 // progress. For one that waits for offline nodes it is any later run that has begun and covers those nodes.
 static bool is_superseded(const struct fanout *fanout)
@@ -277,7 +272,8 @@ static bool is_superseded(const struct fanout *fanout)
         if (!rollout_awaits_nodes(own)) {
             if (attempts_find_fanout(due) && !rollout_is_idle(due, resumed_ms))
                 return true;
-        } else if (node_id_is_zero(&due->key.target) && claimed_ms(due) > claimed_ms(own) &&
+        } else if (node_id_is_zero(&due->key.target) &&
+                   attempts_first_claimed_ms(due) > attempts_first_claimed_ms(own) &&
                    (attempts_find_fanout(due) || attempts_last_ended(due))) {
             bool covers = true;
             for (size_t k = 0; k < fanout->rest_count; k++)
@@ -299,7 +295,7 @@ static int64_t deadline_ms(const struct fanout *fanout)
     const struct attempts_key *key = &fanout->key;
     const bool has_time = hash_is_zero(&key->cause);
     const int64_t begun_ms = fanout->rollout.started_ms            ? fanout->rollout.started_ms
-                             : attempts_last_ended(row_of(fanout)) ? claimed_ms(row_of(fanout))
+                             : attempts_last_ended(row_of(fanout)) ? attempts_first_claimed_ms(row_of(fanout))
                                                                    : self->wall_ms;
     int64_t until_ms = (has_time ? key->due_ms : begun_ms) + DEFINITION_WAIT_LIMIT_MS_MAX, next_ms;
     if (fanout->parts.kind != SPREAD_ROLLING || !fanout->version)

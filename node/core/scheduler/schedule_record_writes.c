@@ -222,8 +222,8 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
     for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id) &&
-            due->attempts[0].claimed_ms < at_ms + 1000)
-            unique_ms = MAX_OF(unique_ms, due->attempts[0].claimed_ms + 1);
+            attempts_first_claimed_ms(due) < at_ms + 1000)
+            unique_ms = MAX_OF(unique_ms, attempts_first_claimed_ms(due) + 1);
     }
     return unique_ms;
 }

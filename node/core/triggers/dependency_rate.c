@@ -44,7 +44,8 @@ void rate_scan_init(struct rate_scan *scan, struct schedule *schedule, struct jo
 
 static bool is_recent(const struct rate_scan *scan, const struct attempts_row *due)
 {
-    return due && due->attempt_count && due->attempts[0].claimed_ms > scan->schedule->self->wall_ms - HOUR_MS;
+    return due && due->attempt_count &&
+           attempts_first_claimed_ms(due) > scan->schedule->self->wall_ms - HOUR_MS;
 }
 
 static size_t count_of_trigger(const struct rate_scan *scan, uint16_t trigger)

@@ -53,7 +53,7 @@ static bool is_known_since(const struct schedule *schedule, const struct job *jo
 {
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if ((due->attempt_count ? due->attempts[0].claimed_ms : due->settled_ms) <= since_ms)
+        if ((due->attempt_count ? attempts_first_claimed_ms(due) : due->settled_ms) <= since_ms)
             return true;
     }
     const int64_t up_ms = (int64_t)(schedule->self->now_ms - schedule->self->booted_ms);

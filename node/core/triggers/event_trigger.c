@@ -63,7 +63,7 @@ static struct event_throttle_rules rules_of(const struct schedule *schedule, con
             continue;
         const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
         rules.last_ms =
-            MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : due->attempts[0].claimed_ms);
+            MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : attempts_first_claimed_ms(due));
     }
     rules.budget = max - MIN_OF(cause_count_recent(schedule->sources, job, index), max);
     return rules;

@@ -128,7 +128,7 @@ size_t cause_count_recent(const struct trigger_sources *sources, const struct jo
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) &&
-                 due->attempts[0].claimed_ms > sources->self->wall_ms - CAUSE_HOUR_MS;
+                 attempts_first_claimed_ms(due) > sources->self->wall_ms - CAUSE_HOUR_MS;
     }
     return count;
 }

@@ -346,6 +346,29 @@ static void time_offline_is_not_overstated_in_a_large_fleet(void **state)
     scenario_end(sim);
 }
 
+// The new owner finds the lost run and the next due time at the same moment.
+static void catch_up_all_skips_neither_a_rerun_nor_the_next_run(void **state)
+{
+    (void)state;
+    const struct sim_job job = {.name = "work",
+                                .every_ms = MINUTES(1),
+                                .anchor_ms = scenario_time("2026-09-22 10:01:00"),
+                                .not_after_ms = scenario_time("2026-09-22 10:02:00"),
+                                .catch_up = DEFINITION_CATCH_UP_ALL,
+                                .work = {"for=70000"}};
+    for (uint64_t early_s = 1; early_s <= 9; early_s += 2) {
+        struct sim *sim = scenario_begin(early_s, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
+        scenario_until(sim, "2026-09-22 10:01:50");
+        sim_run(sim, SECONDS(10 - early_s));
+        struct sim_node *owner = scenario_owner(sim, "work");
+        sim_node_shut_down(owner);
+        sim_run(sim, MINUTES(4));
+        assert_int_equal(scenario_starts(sim, "work"), 3);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +388,7 @@ int main(void)
         cmocka_unit_test(a_disk_that_fails_starts_nothing_more),
         cmocka_unit_test(lost_manual_run_starts_again_while_its_request_is_valid),
         cmocka_unit_test(time_offline_is_not_overstated_in_a_large_fleet),
+        cmocka_unit_test(catch_up_all_skips_neither_a_rerun_nor_the_next_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

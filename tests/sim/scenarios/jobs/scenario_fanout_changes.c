@@ -286,6 +286,27 @@ static void late_claim_does_not_reopen_stopped_rollout(void **state)
     scenario_end(sim);
 }
 
+// The new owner claims the run again, long after its due time. Claims sort by run id, so try several fleets.
+static void failover_does_not_turn_a_punctual_run_into_a_late_one(void **state)
+{
+    (void)state;
+    const struct sim_job job = {.name = "work",
+                                .every_ms = MINUTES(1),
+                                .anchor_ms = scenario_time("2026-09-22 10:01:00"),
+                                .not_after_ms = scenario_time("2026-09-22 10:02:00"),
+                                .parts = {.kind = SPREAD_SHARDS, .count = 2},
+                                .work = {"for=80000"}};
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
+        scenario_until(sim, "2026-09-22 10:01:30");
+        sim_node_kill_network(scenario_owner(sim, "work"));
+        scenario_until(sim, "2026-09-22 10:05:00");
+        assert_int_equal(scenario_starts(sim, "work"), 2); // the second due time was skipped
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +324,7 @@ int main(void)
         cmocka_unit_test(forged_fanout_claim_blocks_no_rollout),
         cmocka_unit_test(late_claims_do_not_reopen_failed_shards),
         cmocka_unit_test(late_claim_does_not_reopen_stopped_rollout),
+        cmocka_unit_test(failover_does_not_turn_a_punctual_run_into_a_late_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
