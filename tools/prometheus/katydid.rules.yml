@@ -12,9 +12,12 @@ groups:
           next: "katydid status"
 
       # No `for` is needed: a job does not count as failing while a retry is pending.
+      # While a node is offline, both job rules leave the jobs that only lack a node to KatydidNodeDown.
       - alert: KatydidJobFailing
         expr: >-
-          max by (job, name) (katydid_job_failing) > 0
+          max by (job, name) (
+            katydid_job_failing unless (katydid_job_outage == 1 and on (job, instance) katydid_node_up == 0)
+          ) > 0
           unless max by (job, name) (katydid_job_paused) == 1
         labels: {severity: warning}
         annotations:
@@ -24,7 +27,9 @@ groups:
       - alert: KatydidJobLongWithoutSuccess
         expr: >-
           time() - max by (job, name) (katydid_job_last_success_timestamp_seconds) > 50 * 3600
-          and max by (job, name) (katydid_job_failing) > 0
+          and max by (job, name) (
+            katydid_job_failing unless (katydid_job_outage == 1 and on (job, instance) katydid_node_up == 0)
+          ) > 0
           unless max by (job, name) (katydid_job_paused) == 1
         labels: {severity: critical}
         annotations:

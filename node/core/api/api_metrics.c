@@ -109,7 +109,8 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
     (void)health_merge(&entry->summary, summary, job->spec.is_per_node);
     if (!job->spec.is_per_node) {
         entry->good_ms = entry->summary.good_ms;
-        entry->failing_count = health_is_bad(entry->summary.state);
+        entry->is_owed = health_is_bad(entry->summary.state) && entry->summary.is_outage;
+        entry->failing_count = health_is_bad(entry->summary.state) && !entry->is_owed;
         return;
     }
     const bool is_of_other_node = summary->state == HEALTH_OVERDUE && summary->is_outage;
@@ -243,7 +244,8 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
     if (out->is_reported) {
         out->healthy_count = report->healthy_count;
         out->failing_count = report->failing_count;
-        out->failing = report->failing_count + (report->is_owed ? MAX_OF(out->offline_count, 1U) : 0);
+        const uint32_t owed_count = out->is_per_node ? MAX_OF(out->offline_count, 1U) : 1;
+        out->failing = report->failing_count + (report->is_owed ? owed_count : 0);
         out->last_success_ms = report->good_ms;
         out->last_failure_ms = report->summary.bad_ms;
         out->last_failure = (enum ledger_status)report->summary.status;

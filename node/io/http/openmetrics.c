@@ -237,6 +237,7 @@ enum family {
     // Reported for every job.
     JOB_SUCCESS,
     JOB_FAILING,
+    JOB_OUTAGE,
     JOB_NODES,
     JOB_PAUSED,
     FAMILY_COUNT,
@@ -274,6 +275,7 @@ static const struct {
     [JOB_FAILING] = {"job_failing", "gauge",
                      "1 if the job has failed, is overdue or cannot run; for a job that runs on every node, "
                      "the number of failing nodes."},
+    [JOB_OUTAGE] = {"job_outage", "gauge", "1 if the job is failing only because a node is or was offline."},
     [JOB_NODES] = {"job_nodes", "gauge", "Nodes of a job that runs on every node, by state: healthy, failing or offline."},
     [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
 };
@@ -334,6 +336,8 @@ static void write_job(const struct writer *writer, enum family family)
         seconds(writer, "", false, (uint64_t)job->last_success_ms);
     if (family == JOB_FAILING && job->known)
         number(writer, "", job->failing);
+    if (family == JOB_OUTAGE && job->known)
+        number(writer, "", job->failing && !job->failing_count);
     static const char *const STATES[] = {"healthy", "failing", "offline"};
     const uint32_t counts[] = {job->healthy_count, job->failing_count, job->offline_count};
     for (size_t i = 0; family == JOB_NODES && job->is_per_node && i < COUNT_OF(STATES); i++) {

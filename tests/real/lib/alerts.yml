@@ -45,6 +45,29 @@ tests:
           - {labels: '{alertname="KatydidNodeSilent",node="silent"}', value: 1}
           - {labels: '{alertname="KatydidFleetSplit"}', value: 1}
 
+  - name: a dead node raises one alert for all its jobs, and a job that stays failing after its return raises its own
+    interval: 5m
+    input_series:
+      - {series: 'katydid_node_up{job="katydid",instance="a",node="dead"}', values: 0x4 1x2}
+      - {series: 'katydid_job_failing{job="katydid",instance="a",name="hourly"}', values: 1x4 0x2}
+      - {series: 'katydid_job_outage{job="katydid",instance="a",name="hourly"}', values: 1x4 0x2}
+      - {series: 'katydid_job_failing{job="katydid",instance="b",name="hourly"}', values: 0x7}
+      - {series: 'katydid_job_outage{job="katydid",instance="b",name="hourly"}', values: 0x7}
+      - {series: 'katydid_job_failing{job="katydid",instance="a",name="weekly"}', values: 1x4 0x2}
+      - {series: 'katydid_job_outage{job="katydid",instance="a",name="weekly"}', values: 1x4 0x2}
+      - {series: 'katydid_job_last_success_timestamp_seconds{job="katydid",instance="a",name="weekly"}', values: -500000x7}
+      - {series: 'katydid_job_failing{job="katydid",instance="a",name="missed"}', values: 1x7}
+      - {series: 'katydid_job_outage{job="katydid",instance="a",name="missed"}', values: 1x7}
+      - {series: 'katydid_job_failing{job="katydid",instance="a",name="broken"}', values: 1x4 0x2}
+      - {series: 'katydid_job_outage{job="katydid",instance="a",name="broken"}', values: 0x7}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KatydidNodeDown",node="dead"}', value: 1}
+          - {labels: '{alertname="KatydidJobFailing",name="broken"}', value: 1}
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="KatydidJobFailing",name="missed"}', value: 1}]}
+
   - name: one node that can be scraped is enough
     interval: 5m
     input_series:

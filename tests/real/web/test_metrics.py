@@ -127,6 +127,9 @@ class Metrics(fleet_case.FleetCase):
             return {labels["name"] for labels, _ in prometheus.query("katydid_job_failing > 0")}
         fleet.wait_until(lambda: failing() == {"lab/broken", "nightly"}, 60, "both jobs are failing")
         self.assertEqual({job["name"] for job in first.parts("/v1/jobs", "job") if job["needs_attention"]}, failing())
+        fleet.wait_until(lambda: prometheus.values('katydid_job_outage{name="nightly"}') == [1, 1], 60, "both nodes blame the outage")
+        self.assertEqual(prometheus.values('katydid_job_outage{name="lab/broken"}'), [0, 0])
+        self.assertNotIn(("KatydidJobFailing", "nightly"), prometheus.alerts())
         self.check_dashboard(prometheus)
 
         names = set(re.findall(r"\bkatydid_\w+", read(TOOLS, "katydid.rules.yml")))
