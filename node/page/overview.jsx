@@ -103,7 +103,7 @@ function lastEnded(runs) {
 // Lists recently finished runs. Results from the event stream are shown immediately, because querying all nodes is slow
 // and misses long runs whose due time is old.
 function RecentRuns() {
-    const [streamed, setStreamed] = useState([]), hasEnded = (run) => run.outcome && !run.is_part;
+    const [streamed, setStreamed] = useState([]), hasEnded = (run) => run.outcome && !run.retrying && !run.is_part;
     useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setStreamed((old) => lastEnded([run, ...old]))), []);
     const asked = useQuery("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
     const runs = lastEnded([...streamed, ...itemsOf(asked.answer, "run").filter(hasEnded)]);

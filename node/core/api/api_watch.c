@@ -10,10 +10,12 @@
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 
@@ -125,6 +127,17 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
 
 // --- run notifications ---
 
+// Returns true if the row is a failed attempt that another one follows.
+static bool is_retrying(const struct api *api, const struct control_run *run)
+{
+    const struct job *job = run->has_run ? jobs_find(api->jobs, run->job) : NULL;
+    const struct ledger_result result = {.occurrence.target = run->target,
+                                         .attempt = run->attempt,
+                                         .status = run->status,
+                                         .ended_ms = run->ended_ms};
+    return job && job->row && !run_result_is_final(jobs_definition(api->jobs, job), &result);
+}
+
 static void forward_run(struct api *api, struct control_run run, const char *sender)
 {
     struct subscriptions *watch = &api->answers->watch;
@@ -135,6 +148,7 @@ static void forward_run(struct api *api, struct control_run run, const char *sen
     watch->received_count++;
     run.node = run.node[0] ? sender : "";
     run.owner = run.owner[0] ? sender : "";
+    run.is_retrying = is_retrying(api, &run);
     broadcast(api, (struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 

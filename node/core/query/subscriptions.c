@@ -58,6 +58,7 @@ static void add_run(struct subscriptions *watch, const struct job *job,
     run.last_due_ms = MAX_OF(run.last_due_ms, run.due_ms);
     run.trigger = occurrence->trigger;
     run.cause = occurrence->cause;
+    run.target = occurrence->target;
     run.is_task = jobs_is_task(job, &occurrence->target);
     add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }

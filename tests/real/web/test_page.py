@@ -177,9 +177,16 @@ class OneFleet(Page):
         nas.add("state-all", "--event", "never", "--spread", "all", "--shell", 'test "$KATYDID_NODE" != pi')
         nas.add("state-retry", "--event", "never", "--node", "pi", "--retry", "1", "--retry-delay", "1h", "--", "false")
         nas.add("state-slow", "--event", "never", "--node", "pi", "--expect-within", "1s", "--", "sleep", "600")
+        tab.go("#/now")
         for job in ("state-retry", "state-slow"):
             nas.run("run", job)
+        fleet.wait_until(lambda: "retrying" in nas.run("runs", "state-retry").stdout, 60, "the first attempt fails")
         nas.run("run", "state-all", "--wait", status=fleet.FAILED)
+        nas.add("state-ok", "--event", "never", "--node", "pi", "--", "true")
+        nas.run("run", "state-ok", "--wait")
+        tab.wait("[aria-label='Recent runs'] tr", "state-ok")  # pi streams its results in order
+        self.assertNotIn("state-retry", " ".join(tab.call("texts", "[aria-label='Recent runs'] tr")))
+        nas.run("rm", "state-ok")
         listed = next(job for job in nas.ask("jobs") if job["name"] == "state-all")
         for job in (listed, nas.ask("show", "state-all")):
             self.assertEqual([job["health"], *(job["last"][key] for key in ("outcome", "part_count", "parts_ok", "parts_failed"))],
