@@ -58,7 +58,8 @@ static bool find_blocker(const struct survey *survey, struct job_facts *facts)
 {
     for (size_t i = 0; !facts->blocker && i < facts->upstream_count; i++) {
         const struct job_facts *upstream = find(survey, facts->upstreams[i]);
-        if (upstream && (upstream->has_failed || not_run_check_is_stuck(upstream))) {
+        if (upstream && (upstream->has_failed || not_run_check_is_stuck(upstream) ||
+                         (upstream->blocker && !upstream->is_paused))) {
             facts->blocker = upstream;
             return true;
         }
@@ -127,7 +128,8 @@ static enum urgency urgency_of(const struct job_facts *facts)
 {
     if (facts->health == HEALTH_FAILED || not_run_check_is_stuck(facts))
         return facts->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
-    if (facts->is_paused || facts->problem[0] || facts->paused_upstream || facts->health == HEALTH_ASLEEP)
+    if (facts->is_paused || facts->problem[0] || facts->blocker || facts->paused_upstream ||
+        facts->health == HEALTH_ASLEEP)
         return PAUSED;
     return facts->is_suspect || facts->queued || facts->has_conflict ? HAD_PROBLEM : HEALTHY;
 }

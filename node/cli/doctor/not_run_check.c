@@ -11,7 +11,7 @@ bool not_run_check_is_stuck(const struct job_facts *facts)
 {
     if (facts->is_paused)
         return reason_code(facts->problem) == REASON_SELF_PAUSED;
-    return facts->blocker || (facts->problem[0] && health_is_bad(facts->health));
+    return (facts->blocker || facts->problem[0]) && health_is_bad(facts->health);
 }
 
 // Returns true if `problem` only says that the job is triggered more often than its rate limit allows. Such a
@@ -127,8 +127,8 @@ static void add_current_state(struct doctor_context *doctor, const struct trust 
                    facts->name);
         report_command(&doctor->report, "katydid members");
     } else if (blocker) {
-        report_add(&doctor->report, &finding, "%s did not run: it depends on %s, which %s", facts->name,
-                   blocker->name,
+        report_add(&doctor->report, &finding, "%s did not run%s: it depends on %s, which %s", facts->name,
+                   facts->is_each && blocker->is_each ? " on the affected nodes" : "", blocker->name,
                    blocker->has_failed ? print_format("%s at %s", print_outcome(blocker->last_status),
                                                       doctor_time(doctor, blocker->last_due_ms).text)
                                              .text

@@ -399,6 +399,20 @@ class Nodes(Case):
         one.add("broken", "--every", "2s", "--spread", "all", "--", "false")
         self.wait_for(one, r"^picky failed \d+ times in a row .* only on two \(ok on one\)", r"^broken failed .* on every node it ran on")
 
+    def test_step_skipped_on_one_node_is_healthy_in_every_view(self):
+        one, _ = self.two_nodes()
+        one.add("fetch", "--event", "never", "--spread", "all", "--shell", 'test "$KATYDID_NODE" = one && sleep 1')
+        one.add("step", "--after", "fetch", "--spread", "all", "--", "true")
+        one.run("run", "fetch", "--wait", status=fleet.FAILED)
+        def listed():
+            return next(job for job in one.ask("jobs") if job["name"] == "step")
+        fleet.wait_until(lambda: (listed()["last"] or {}).get("parts_ok") == 1, 30, "the step ends on both nodes")
+        self.assertEqual((listed()["health"], listed()["last"]["outcome"]), ("ok", "skipped"))
+        with self.subTest("graph"):
+            self.assertEqual({job["name"]: job["last_outcome"] for job in one.ask("graph")["items"]}, {"fetch": "failed", "step": "skipped"})
+        self.assertEqual([finding["text"] for finding in self.doctor(one, "step")["findings"] if finding["needs_person"]], [])
+        self.wait_for(one, r"^step did not run on the affected nodes: it depends on fetch, which failed")
+
     def test_dead_node_explains_missing_logs_and_late_runs(self):
         one, two = self.two_nodes()
         fleet.wait_until(lambda: two.status()["up_ms"] > 6000, 30, "the node is eligible to own jobs")
