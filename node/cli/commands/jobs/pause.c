@@ -137,8 +137,9 @@ int commands_rm(const struct command_line *line)
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
     struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
-    const struct active_runs active = active_runs_fetch(&session.client, session.view.job);
     RETURN_IF_ERROR(put_and_print(line, &session, "removed", id));
+    // Ask after the removal, so that a run which is just starting is included.
+    const struct active_runs active = active_runs_fetch(&session.client, session.view.job);
     active_runs_notice(&active, session.view.job, ACTIVE_RUNS_REMOVED);
     notice_downstream(&session);
     return COMMAND_DONE;
