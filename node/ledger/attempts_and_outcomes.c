@@ -16,6 +16,7 @@ void attempts_deinit(struct attempt_table *table)
     for (size_t i = 0; i < table->count; i++)
         free(table->items[i].attempts);
     free(table->items);
+    free(table->evicted);
     *table = (struct attempt_table){0};
 }
 
@@ -508,6 +509,35 @@ static int by_settled(const void *a, const void *b)
     return order ? order : ORDER(left->index, right->index);
 }
 
+struct attempts_evicted {
+    uint64_t tag;
+    int64_t settled_ms;
+};
+
+static uint64_t tag_of(const struct attempts_key *key)
+{
+    return bytes_load(key->cause.b, 8) ^ bytes_load(key->target.b, 8) ^ key->schedule_version << 16 ^
+           key->trigger;
+}
+
+static void note_evicted(struct attempt_table *table, const struct attempts_row *due)
+{
+    if (!table->evicted)
+        table->evicted = base_alloc(ATTEMPTS_CAUSE_COUNT, sizeof *table->evicted);
+    struct attempts_evicted *slot = &table->evicted[table->evicted_count++ % ATTEMPTS_CAUSE_COUNT];
+    table->forgotten_ms = MAX_OF(table->forgotten_ms, slot->settled_ms);
+    *slot = (struct attempts_evicted){tag_of(&due->key), due->settled_ms};
+}
+
+bool attempts_was_evicted(const struct attempt_table *table, const struct attempts_key *key)
+{
+    const uint64_t tag = tag_of(key);
+    for (size_t i = MIN_OF(table->evicted_count, (size_t)ATTEMPTS_CAUSE_COUNT); i-- > 0;)
+        if (table->evicted[i].tag == tag)
+            return true;
+    return false;
+}
+
 void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count)
 {
     AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
@@ -520,7 +550,7 @@ void attempts_evict_oldest(struct attempt_table *table, const struct node_id *no
     for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
         if (!hash_is_zero(&table->items[found[i].index].key.cause))
-            table->forgotten_ms = MAX_OF(table->forgotten_ms, found[i].settled_ms);
+            note_evicted(table, &table->items[found[i].index]);
     }
     for (size_t i = 0; i < table->count; i++) {
         if (is_evicted[i])

@@ -81,7 +81,11 @@ struct attempts_row { // one occurrence and its attempts
 struct attempt_table {
     struct attempts_row *items; // owned, sorted by key
     size_t count, capacity;
-    // Latest end of an occurrence with a cause that attempts_evict_oldest() has removed, or 0
+    // Owned ring of the last ATTEMPTS_CAUSE_COUNT occurrences with a cause that attempts_evict_oldest() has
+    // removed; NULL until the first
+    struct attempts_evicted *evicted;
+    size_t evicted_count; // including those that have left the ring
+    // Latest end of an occurrence that has left the ring, or 0
     int64_t forgotten_ms;
     uint32_t takeover; // number of takeovers that this node has started
 };
@@ -129,6 +133,9 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 // Removes up to `count` finished occurrences whose attempts all count for `node` (attempts_count_of), those
 // that finished first. Fan-out runs and their tasks are left to attempts_evict().
 void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count);
+// Returns true if attempts_evict_oldest() has removed this occurrence with a cause. Knows of all that ended
+// after `forgotten_ms`.
+bool attempts_was_evicted(const struct attempt_table *table, const struct attempts_key *key);
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.

@@ -1,4 +1,5 @@
 // scenario_dependencies.c - job dependencies: chains, fan-in, and owners that die partway through.
+#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>
@@ -103,6 +104,34 @@ static void edit_of_the_triggers_counts_what_waited_for_the_rate(void **state)
         assert_int_equal(missed, 5);
         scenario_end(sim);
     }
+}
+
+// Replicas evict the owner's finished runs when it has thousands. Results that wait are older than those
+// runs.
+static void runs_that_wait_for_the_rate_survive_eviction_and_failover(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(133, 3, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = HOURS(24), .work = {"for=100"}};
+    const struct sim_job b = {
+        .name = "b", .waits = &AFTER_A, .work = {"for=30000"}, .rate = 2, .catch_up_within_ms = HOURS(6)};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &b);
+    for (int i = 0; i < 4; i++) {
+        scenario_run_now(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(5));
+    }
+    sim_run(sim, MINUTES(58));
+    assert_int_equal(scenario_starts(sim, "b"), 2);
+    struct sim_node *owner = scenario_owner(sim, "b");
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i] != owner)
+            attempts_evict_oldest(&jobs_find(&sim->nodes[i]->core->jobs, "main/b")->attempts,
+                                  &owner->identity->id, 2);
+    sim_node_power_cut(owner);
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(scenario_starts(sim, "b"), 4);
+    scenario_end(sim);
 }
 
 static void downstream_job_is_not_repeated_after_restart(void **state)
@@ -285,6 +314,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
         cmocka_unit_test(runs_that_wait_for_the_rate_survive_restarts),
+        cmocka_unit_test(runs_that_wait_for_the_rate_survive_eviction_and_failover),
         cmocka_unit_test(edit_of_the_triggers_counts_what_waited_for_the_rate),
         cmocka_unit_test(downstream_job_is_not_repeated_after_restart),
         cmocka_unit_test(chain_survives_death_of_any_owner),
