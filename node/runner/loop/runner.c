@@ -410,12 +410,31 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
     check_deinit(&check);
 }
 
+// Scans the path of a dropped trigger once more, as the user that the job's current definition authorizes.
+static void authorize_last_scan(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
+{
+    struct check check;
+    struct check_context context = runner_context(runner);
+    const struct frame_start start = {.definition = item->dropped_by};
+    context.allows_pause = true;
+    int outcome = check_eligibility(&check, &context, &start);
+    if (now_ms >= item->last_scan_until_ms || outcome == CHECK_DENIED)
+        watchers_scan_dropped(&runner->watchers, item, NULL, now_ms);
+    else if (outcome == 0 && !check.user_error)
+        watchers_scan_dropped(&runner->watchers, item, &check.user, now_ms);
+    check_deinit(&check);
+}
+
 static void update_watches(struct runner *runner, uint64_t now_ms)
 {
     watchers_prune(&runner->watchers, runner->is_stopping);
-    for (size_t i = 0; i < runner->watchers.count; i++)
-        if (!hash_is_zero(&runner->watchers.items[i]->definition))
-            authorize_watch(runner, runner->watchers.items[i], now_ms);
+    for (size_t i = 0; i < runner->watchers.count; i++) {
+        struct watchers_item *item = runner->watchers.items[i];
+        if (!hash_is_zero(&item->definition))
+            authorize_watch(runner, item, now_ms);
+        else if (item->last_scan_until_ms && !runner->is_stopping)
+            authorize_last_scan(runner, item, now_ms);
+    }
     watchers_tick(&runner->watchers);
 }
 

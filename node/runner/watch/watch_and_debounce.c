@@ -59,6 +59,8 @@ static bool is_open_for_writing(void *context, const struct tracker_file *file)
     char path[PATH_MAX];
     struct stat status;
     snprintf(path, sizeof path, "%s%s%s", watch->path, file->name[0] ? "/" : "", file->name);
+    if (watch->quiet_ms == WATCH_QUIET_NONE)
+        return false;
     if (watch->latest.file_system == SNAPSHOT_KERNEL || (file->name[0] ? lstat : stat)(path, &status) != 0 ||
         !S_ISREG(status.st_mode))
         return false;
@@ -216,6 +218,8 @@ static void scan(struct watch *watch)
     // A value of the kernel is complete whenever it is read, and may never be the same twice.
     bool needs_quiet = watch->latest.file_system != SNAPSHOT_KERNEL;
     tracker->quiet_ms = watch->quiet_ms || !needs_quiet ? watch->quiet_ms : (uint64_t)WATCH_QUIET_MS_DEFAULT;
+    if (watch->quiet_ms == WATCH_QUIET_NONE)
+        tracker->quiet_ms = 0;
     watch->scanned_ms = clock_now_ms();
     watch->scan_cost_ms = watch->scanned_ms - began_ms;
     watch->scan_at_ms = watch->scanned_ms + MAX_OF((uint64_t)WATCH_SCAN_MS, 50 * watch->scan_cost_ms);

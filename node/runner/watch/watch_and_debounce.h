@@ -23,6 +23,9 @@ enum {
     WATCH_ARGUMENT_COUNT = 5,
 };
 
+// As QUIET_MS: every difference is reported by the first scan, even of a file that is still being written
+#define WATCH_QUIET_NONE UINT64_MAX
+
 #define WATCH_ARGUMENT "watch-process" // argv[1] of a watcher process
 
 // Runs the watcher until its output is closed. Returns the exit status.

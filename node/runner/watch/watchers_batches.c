@@ -162,7 +162,8 @@ void watchers_tick(struct watchers *watchers)
         if (!item->state.log.is_syncing)
             watch_state_compact_if_large(&item->state);
         report_status(watchers, item);
-        if (!hash_is_zero(&item->dropped_by))
+        if (!hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
+            watch_state_count_waiting(&item->state))
             report_dropped(watchers, item);
     }
 }

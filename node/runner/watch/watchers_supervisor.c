@@ -44,6 +44,12 @@ static void stop_watcher(struct watchers_item *item)
     item->pid = 0;
 }
 
+static void end_last_scan(struct watchers_item *item)
+{
+    stop_watcher(item);
+    item->last_scan_until_ms = 0;
+}
+
 static struct watchers_item *add_item(struct watchers *watchers)
 {
     struct watchers_item *item = base_alloc(1, sizeof *item);
@@ -169,6 +175,8 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
         if (!item && is_exact)
             continue;
         item = item ? item : add_new(watchers, definition, i);
+        if (item->last_scan_until_ms)
+            end_last_scan(item);
         item->definition = *id;
         item->dropped_by = (struct hash){{0}};
         item->trigger = (uint16_t)i;
@@ -192,8 +200,11 @@ bool watchers_register(struct watchers *watchers, const struct hash *definition)
         if (hash_equal(&item->definition, definition)) {
             item->is_reported = false; // the network process may have restarted and lost the status
             has_some = true;
-        } else if (is_of_job(item, &decoded) && watch_state_count_waiting(&item->state)) {
-            watchers_disable(item, REASON_NONE, "");
+        } else if (is_of_job(item, &decoded) && item->state.log.fd >= 0) {
+            if (hash_is_zero(&item->dropped_by)) {
+                watchers_disable(item, REASON_NONE, "");
+                item->last_scan_until_ms = clock_now_ms() + WATCHERS_LAST_SCAN_MS;
+            }
             item->definition = (struct hash){{0}};
             item->dropped_by = *definition;
         } else if (is_of_job(item, &decoded)) {
@@ -228,10 +239,13 @@ void watchers_prune(struct watchers *watchers, bool is_stopping)
 {
     for (size_t i = watchers->count; i-- > 0;) {
         struct watchers_item *item = watchers->items[i];
-        if (is_job_deleted(watchers, &item->state)) {
+        const bool is_empty = !hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
+                              !watch_state_count_waiting(&item->state);
+        if (is_empty || is_job_deleted(watchers, &item->state)) {
             delete_item(watchers, i);
         } else if (is_stopping ||
-                   !rollback_has_definition(&watchers->verified->rollback, &item->definition)) {
+                   (!item->last_scan_until_ms &&
+                    !rollback_has_definition(&watchers->verified->rollback, &item->definition))) {
             watchers_disable(item, REASON_NONE, "");
             item->definition = (struct hash){{0}};
         }
@@ -352,6 +366,18 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
         start_watcher(watchers, item, trigger, user, now_ms);
 }
 
+void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item, const struct account *user,
+                           uint64_t now_ms)
+{
+    item->wanted = item->wanted ? item->wanted : DEFINITION_FILE_DEFAULT; // the kinds are not kept on disk
+    const struct definition_trigger trigger = {
+        .path = item->state.path, .changes = item->wanted, .quiet_ms = WATCH_QUIET_NONE};
+    if (!user)
+        end_last_scan(item);
+    else if (!item->pid)
+        start_watcher(watchers, item, &trigger, user, now_ms);
+}
+
 void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user)
 {
     stop_watcher(item);
@@ -401,6 +427,10 @@ static bool handle_report(struct watchers *watchers, struct watchers_item *item,
     if (report->size > sizeof report->entries ||
         !file_list_decode(bytes_of(report->entries, report->size), &files))
         return false;
+    if (report->type == WATCH_REPORT_STATUS && item->last_scan_until_ms) { // a scan ends with its status
+        end_last_scan(item);
+        return true;
+    }
     if (report->type == WATCH_REPORT_STATUS) {
         set_problem(item, explain_problem(watchers, item, report->problem, &files).packed);
         return true;

@@ -31,6 +31,7 @@ enum {
     WATCHERS_STABLE_MS = 60 * 1000, // if a watcher ran this long before it died, its restart delay is reset
     WATCHERS_RETURN_MS_MAX = 3600 * 1000, // longest delay before the files of a refused run are offered again
     WATCHERS_WRITE_RETRY_MS = 5000,       // delay before a batch that could not be written is made again
+    WATCHERS_LAST_SCAN_MS = 10 * 1000,    // time allowed for the last scan of a dropped trigger's path
     WATCHERS_NAME_SIZE = 81,              // buffer for a file name in messages
 };
 
@@ -39,6 +40,7 @@ struct watchers_item { // one file trigger of one job
     struct hash definition; // the job's current definition, or zero if it has not been received yet
     // The current definition if it no longer has this trigger, otherwise zero. `definition` is then zero.
     struct hash dropped_by;
+    uint64_t last_scan_until_ms; // nonzero while the path of a dropped trigger awaits its last scan
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;
@@ -95,6 +97,10 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
 // Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
 // looked up, or is REASON_NONE.
 void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user);
+// Starts the last scan of a dropped trigger's path as `user`, to count the changes that no watcher has
+// reported. A NULL `user` means that the job may not run here, and ends the scan.
+void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item, const struct account *user,
+                           uint64_t now_ms);
 // Deletes the state whose dropped changes were reported under `token`, if there is one.
 void watchers_settle_dropped(struct watchers *watchers, const struct hash *token);
 bool watchers_has(const struct watchers *watchers, pid_t pid);

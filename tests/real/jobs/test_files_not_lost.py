@@ -84,6 +84,33 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("resume", "ingest")
         self.one.run("status", status=1)
 
+    def test_unsettled_files_of_a_replaced_trigger_are_recorded_as_missed(self):
+        self.add(quiet="1h")
+        self.one.stop()
+        self.write("stopped")
+        self.one.start()
+        with open(os.path.join(self.folder, "upload"), "wb"):
+            self.one.run("set", "ingest", "--file", self.fleet.path("other"))
+            missed = fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 20, "the changes are recorded")
+        self.assertIn("before 2 changed files", missed[0]["reason"])
+        self.one.run("set", "ingest", "--unset", "file", "--every", "30d")  # nothing has changed there
+        fleet.wait_until(lambda: not self.state(), 20, "the old states are deleted")
+        self.assertEqual(len(self.one.runs("ingest")), 1)
+
+    def test_oldest_kept_file_list_is_evicted(self):
+        self.add(quiet="1ms", before=f"test -e {self.gate} || exit 1")
+        failed = lambda: self.one.ended("ingest", "failed")
+        for number in range(33):
+            os.mknod(f"{self.folder}/{number}")
+            fleet.wait_until(lambda: len(failed()) > number, 20, "the run fails")
+        oldest, second = (row["run"] for row in sorted(failed(), key=lambda row: row["started"])[:2])
+        time.sleep(2.5)  # the last batch is settled within a second or two
+        pathlib.Path(self.gate).touch()
+        self.one.run("retry", second, "--wait")
+        self.one.run("retry", oldest, "--wait", status=fleet.FAILED)
+        self.assertEqual([row["reason_code"] for row in self.one.ended("ingest", "denied")], ["files_not_kept"])
+        self.expect("1")
+
     def test_run_that_waits_for_a_slot(self):
         self.one.add("other", "--event", "never", "--on-lost", "report", "--shell", self.until_gate)
         self.one.run("run", "other")
@@ -98,6 +125,8 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("set", "ingest", "--quiet-for", "200ms", "--wait-limit", "1s")
         codes = lambda: {row["reason_code"] for row in self.one.ended("ingest", "missed")}
         self.assertEqual(fleet.wait_until(codes, 30, "a run gives up waiting"), {"wait_limit_queue"})
+        never_started = self.one.ended("ingest", "missed")[0]["run"]
+        self.assertIn("never started", self.one.run("retry", never_started, status=fleet.FAILED).stderr)
         self.one.run("set", "ingest", "--unset", "wait-limit")
         self.wait_open_run()
         self.assertEqual(self.handled(), [])
