@@ -46,6 +46,8 @@
     ROW(UPSTREAM_EXPIRED, OTHER, "no node could start it within the catch-up window after {upstream:job} ended") \
     ROW(JOIN_GIVEN_UP, OTHER, \
         "gave up waiting for {upstream:job}, because {limit:number} later runs are waiting too") \
+    ROW(JOIN_FORGOTTEN, OTHER, \
+        "gave up waiting for {upstream:job}, because the other results are too old to be kept after a restart") \
     ROW(RATE_WAITING, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
         "runs wait or expire (--rate)") \

@@ -174,7 +174,9 @@ void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint
     AUTO_FREE struct joins_excess *excess = joins_list_excess(schedule->sources, job, trigger, &count);
     for (size_t i = 0; i < count; i++) {
         const char *awaited = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[excess[i].awaited];
-        const struct reason reason = reason_make(REASON_JOIN_GIVEN_UP, awaited, JOINS_OPEN_MAX);
+        const struct reason reason = excess[i].is_forgotten
+                                         ? reason_make(REASON_JOIN_FORGOTTEN, awaited)
+                                         : reason_make(REASON_JOIN_GIVEN_UP, awaited, JOINS_OPEN_MAX);
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &excess[i].cause);
         const struct ledger_skip skip = {
             .count = 1, .status = LEDGER_MISSED, .reason = reason.packed, .root = excess[i].root};

@@ -22,6 +22,7 @@ enum {
     UPDATE_MS = 10 * 1000,
     RECENT_MS = 3600 * 1000, // a restart loads the runs that results up to this age have triggered
     SYNC_MS = 600 * 1000,    // time for a new replica to receive the earlier runs of a join
+    SAVE_MS = 60 * 1000,     // a key is saved once it has been open this long
     QUERY_COUNT_MAX = 64, // no further join starts reading from disk while this many queries are in progress
 };
 
@@ -121,12 +122,12 @@ static size_t list_groups(const struct upstream_trigger *of, const struct comple
 // --- what a join waits for ---
 
 static bool has_run(const struct trigger_sources *sources, const struct job *job,
-                    const struct upstream_trigger *of, const struct group *group)
+                    const struct upstream_trigger *of, struct hash cause)
 {
     const struct attempts_key key = {.schedule_version = job->spec.schedule_version,
                                      .trigger = of->index,
                                      .target = jobs_target(sources->jobs, job),
-                                     .cause = upstream_join_cause(of, &group->key)};
+                                     .cause = cause};
     return attempts_find(&job->attempts, &key) || joins_has_fired(job, of->index, &key.cause);
 }
 
@@ -191,6 +192,138 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
     return wait.since_ms != 0;
 }
 
+// --- open keys across restarts ---
+
+static void start_query(struct trigger_sources *sources, struct trigger_join *join, struct effect_query query)
+{
+    query.query = join->last_query = query_id_new(sources->self, QUERY_JOIN);
+    query.until_ms = sources->self->wall_ms;
+    if (!join->first_query)
+        join->first_query = query.query;
+    join->query_count++;
+    sources->joins.query_count++;
+    outbox_query(&sources->self->outbox, &query);
+}
+
+static bool is_replica(const struct job *job)
+{
+    return job->evidence.replica_ms || job->ownership.role == OWNER_STATE_OWNER;
+}
+
+static uint64_t id_of(const struct job *job, uint16_t trigger)
+{
+    return bytes_load(job_hash_of(job->name, job->incarnation).b, 8) ^ job->spec.schedule_version << 16 ^
+           trigger;
+}
+
+static struct joins_saved *find_saved(const struct joins *joins, uint64_t id, const struct hash *cause)
+{
+    for (size_t i = 0; i < joins->saved_count; i++)
+        if (joins->saved[i].join == id && hash_equal(&joins->saved[i].key.cause, cause))
+            return &joins->saved[i];
+    return NULL;
+}
+
+static void remove_saved(struct joins *joins, struct joins_saved *saved)
+{
+    *saved = joins->saved[--joins->saved_count];
+    joins->is_unwritten = true;
+}
+
+// Returns true once the node has had time to receive what happened while it was stopped.
+static bool has_synced(const struct self *self)
+{
+    return self->is_ready && self->now_ms - self->booted_ms >= SYNC_MS;
+}
+
+// Saves the keys that are certainly open, and marks the saved keys that still are open.
+static void save_open(struct trigger_sources *sources, const struct job *job,
+                      const struct upstream_trigger *of, const struct group *groups, size_t count)
+{
+    struct joins *joins = &sources->joins;
+    const uint64_t id = id_of(job, of->index);
+    for (const struct group *group = groups; group < groups + count; group++) {
+        if (!group->is_certain && !joins->saved_count)
+            continue;
+        struct joins_excess key = {.cause = upstream_join_cause(of, &group->key), .root = group->key.root};
+        struct joins_saved *saved = find_saved(joins, id, &key.cause);
+        if (saved && !group->is_open) {
+            remove_saved(joins, saved);
+        } else if (saved) {
+            saved->is_needed = true;
+            saved->key.is_forgotten = false;
+        } else if (group->is_certain && joins->saved_count < JOINS_SAVED_MAX &&
+                   opened_ms(group) < sources->self->wall_ms - SAVE_MS &&
+                   find_awaited(sources, job, of, group, &key.awaited)) {
+            *APPEND(joins->saved, joins->saved_count, joins->saved_capacity) =
+                (struct joins_saved){id, key, true};
+            joins->is_unwritten = true;
+        }
+    }
+}
+
+// On the owner, looks on disk for a run of each saved key that has no result in memory. Those that
+// joins_row() does not remove are given up.
+static void check_forgotten(struct trigger_sources *sources, const struct job *job,
+                            const struct upstream_trigger *of)
+{
+    struct trigger_join *join = job->triggers[of->index].join;
+    const uint64_t id = id_of(job, of->index);
+    const bool may_query = has_synced(sources->self) && !join->query_count;
+    for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < sources->joins.saved_count; i++) {
+        struct joins_saved *saved = &sources->joins.saved[i];
+        if (saved->join != id || saved->is_needed || has_run(sources, job, of, saved->key.cause))
+            continue;
+        saved->is_needed = true;
+        join->has_excess |= saved->key.is_forgotten;
+        if (!may_query || saved->key.is_forgotten || sources->joins.query_count >= QUERY_COUNT_MAX)
+            continue;
+        saved->key.is_forgotten = true;
+        if (!join->query_count)
+            join->first_query = 0; // the ids of one join's queries must be consecutive
+        start_query(
+            sources, join,
+            (struct effect_query){.kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = saved->key.cause});
+    }
+}
+
+// Removes the saved keys that no join needs, and writes the list if it has changed.
+static void write_saved(struct trigger_sources *sources)
+{
+    struct joins *joins = &sources->joins;
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    for (size_t i = joins->saved_count; has_synced(sources->self) && i-- > 0;)
+        if (!joins->saved[i].is_needed)
+            remove_saved(joins, &joins->saved[i]);
+    if (!joins->is_unwritten)
+        return;
+    for (size_t i = 0; i < joins->saved_count; i++) {
+        const struct joins_excess *key = &joins->saved[i].key;
+        buffer_add_u64(&value, joins->saved[i].join);
+        buffer_add(&value, key->cause.b, HASH_SIZE);
+        buffer_add_u64(&value, (uint64_t)key->root.time_ms);
+        buffer_add(&value, key->root.cause.b, HASH_SIZE);
+        buffer_add_u8(&value, key->awaited);
+    }
+    outbox_write_meta(&sources->self->outbox, JOINS_META, buffer_view(&value));
+    joins->is_unwritten = false;
+}
+
+void joins_load(struct trigger_sources *sources, struct bytes value)
+{
+    enum { ITEM_SIZE = 2 * 8 + 2 * HASH_SIZE + 1 };
+    struct joins *joins = &sources->joins;
+    struct reader reader = reader_of(value);
+    for (size_t i = 0; i < value.size / ITEM_SIZE && joins->saved_count < JOINS_SAVED_MAX; i++) {
+        struct joins_saved saved = {.join = reader_u64(&reader)};
+        reader_copy(&reader, saved.key.cause.b, HASH_SIZE);
+        saved.key.root.time_ms = (int64_t)reader_u64(&reader);
+        reader_copy(&reader, saved.key.root.cause.b, HASH_SIZE);
+        saved.key.awaited = reader_u8(&reader);
+        *APPEND(joins->saved, joins->saved_count, joins->saved_capacity) = saved;
+    }
+}
+
 // --- pinning and offering ---
 
 // Returns true if this node passes the result on. Every node holds the results of a per-node join, so only
@@ -200,11 +333,6 @@ static bool is_offered(const struct trigger_sources *sources, const struct job *
 {
     return item && node_id_is_zero(&item->occurrence.target) &&
            (!job->spec.is_per_node || node_id_equal(&item->signer, &sources->self->id));
-}
-
-static bool is_replica(const struct job *job)
-{
-    return job->evidence.replica_ms || job->ownership.role == OWNER_STATE_OWNER;
 }
 
 // Offers the results of the open and the newest keys to the join's owner and replicas, if those have changed.
@@ -258,7 +386,8 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
         bool was_certain = false;
         for (size_t k = 0; k < of->trigger->job_count; k++)
             was_certain |= group->first[k] && group->first[k]->open_for & bit;
-        group->is_open = group->count < of->trigger->job_count && !has_run(sources, job, of, group);
+        group->is_open = group->count < of->trigger->job_count &&
+                         !has_run(sources, job, of, upstream_join_cause(of, &group->key));
         group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
                             find_awaited(sources, job, of, group, &awaited);
         open_count += group->is_open;
@@ -298,6 +427,10 @@ static void update_join(struct trigger_sources *sources, const struct job *job, 
                 group->first[k]->is_pinned = true;
     }
     offer(sources, job, join, groups, count);
+    if (!join->is_recalled || !is_replica(job) || job->spec.is_per_node)
+        return;
+    save_open(sources, job, &of, groups, count);
+    check_forgotten(sources, job, &of);
 }
 
 struct joins_excess *joins_list_excess(struct trigger_sources *sources, const struct job *job,
@@ -308,7 +441,7 @@ struct joins_excess *joins_list_excess(struct trigger_sources *sources, const st
     const struct upstream_trigger of = completions_trigger(sources, job, trigger);
     AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
     const size_t count = list_groups(&of, &view, groups);
-    struct joins_excess *list = base_alloc(count + 1, sizeof *list);
+    struct joins_excess *list = base_alloc(count + sources->joins.saved_count + 1, sizeof *list);
     size_t found = 0;
     classify(sources, job, &of, groups, count);
     for (size_t i = count; i-- > 0;) {
@@ -317,6 +450,12 @@ struct joins_excess *joins_list_excess(struct trigger_sources *sources, const st
             continue;
         list[found].cause = upstream_join_cause(&of, &groups[i].key);
         list[found++].root = groups[i].key.root;
+    }
+    for (size_t i = 0; !job->triggers[trigger].join->query_count && i < sources->joins.saved_count; i++) {
+        const struct joins_saved *saved = &sources->joins.saved[i];
+        if (saved->key.is_forgotten && saved->join == id_of(job, trigger) &&
+            saved->key.awaited < of.trigger->job_count && !has_run(sources, job, &of, saved->key.cause))
+            list[found++] = saved->key;
     }
     job->triggers[trigger].join->has_excess = false;
     *ret_count = found;
@@ -331,11 +470,14 @@ void joins_update(struct trigger_sources *sources)
     sources->joins.update_ms = sources->self->now_ms + UPDATE_MS;
     for (size_t i = 0; i < store->count; i++)
         store->items[i]->is_pinned = false;
+    for (size_t i = 0; i < sources->joins.saved_count; i++)
+        sources->joins.saved[i].is_needed = false;
     for (size_t i = 0; i < store->downstream_count; i++) {
         const struct completions_downstream *downstream = &store->downstreams[i];
         if (downstream->job->triggers[downstream->trigger].join)
             update_join(sources, downstream->job, downstream->trigger);
     }
+    write_saved(sources);
 }
 
 void joins_tick(struct trigger_sources *sources)
@@ -349,17 +491,6 @@ void joins_tick(struct trigger_sources *sources)
 }
 
 // --- reading older results from disk ---
-
-static void start_query(struct trigger_sources *sources, struct trigger_join *join, struct effect_query query)
-{
-    query.query = join->last_query = query_id_new(sources->self, QUERY_JOIN);
-    query.until_ms = sources->self->wall_ms;
-    if (!join->first_query)
-        join->first_query = query.query;
-    join->query_count++;
-    sources->joins.query_count++;
-    outbox_query(&sources->self->outbox, &query);
-}
 
 // Reads the join's own latest runs, then each upstream job's latest runs and its last success, which any
 // number of failures may have followed.
@@ -440,6 +571,13 @@ void joins_row(struct trigger_sources *sources, uint64_t query, const struct eve
     if (!reader || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
         fleet_is_expelled(sources->fleet, &row->signer))
         return;
+    if (reader->job->triggers[reader->trigger].join->is_recalled) { // the row answers check_forgotten()
+        struct joins_saved *saved =
+            find_saved(&sources->joins, id_of(reader->job, reader->trigger), &row_occurrence(row)->cause);
+        if (saved)
+            remove_saved(&sources->joins, saved);
+        return;
+    }
     if (strcmp(row_job(row), reader->job->name) == 0) {
         note_fired(sources, reader, row);
         return;

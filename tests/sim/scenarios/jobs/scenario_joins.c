@@ -234,6 +234,27 @@ static void keys_beyond_the_limit_are_recorded_as_missed(void **state)
     }
 }
 
+static void key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 1, "2026-09-22 10:00:30");
+    struct sim_job b = {.name = "b", .waits = &AFTER_A, .work = {"exit=1"}};
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
+    define(sim, b);
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+    sim_run(sim, MINUTES(16));
+    const size_t open_count = scenario_starts(sim, "a");
+    b.work[0] = NULL;
+    define(sim, b);
+    for (size_t restarts = 0; restarts < 3; restarts++) { // the first restart still loads the keys
+        sim_run(sim, restarts == 1 ? HOURS(3) : MINUTES(1));
+        restart(sim->nodes[0]);
+        sim_run(sim, MINUTES(11));
+        assert_int_equal(missed_count(sim->nodes[0]), restarts ? open_count : 0);
+    }
+    scenario_end(sim);
+}
+
 // The results of a key leave memory one by one, and after the join's run for it.
 static void completed_keys_are_never_recorded_as_missed(void **state)
 {
@@ -320,6 +341,7 @@ int main(void)
         cmocka_unit_test(join_on_a_node_without_the_upstream_history_gets_it),
         cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
         cmocka_unit_test(keys_beyond_the_limit_are_recorded_as_missed),
+        cmocka_unit_test(key_that_a_restart_does_not_load_is_recorded_as_missed),
         cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
