@@ -32,7 +32,7 @@ struct upstream_runs_query {
     size_t trigger;                      // index of one of its `after` triggers
     // A run with this root decides the key. If NULL, the latest run of any of a join's upstream jobs does.
     const struct ledger_root *root;
-    int64_t until_ms; // later runs are ignored
+    int64_t until_ms; // later runs are ignored; 0 for no limit
     const char *node; // for a job on every node: this node's task stands for an upstream run on every node
 };
 

@@ -1,5 +1,7 @@
 # test_chains.py - joins as the command line chooses and explains them, `retry`, `run --chain` and `graph`.
 import os
+import pathlib
+import struct
 import time
 
 import fleet
@@ -113,6 +115,39 @@ class OneNode(fleet_case.FleetCase):
         self.node.run("run", "deploy", "--wait", "--", "word", status=fleet.FAILED)
         self.mend()
         self.assertIn("word", self.node.run("logs", self.node.ask("retry", "deploy", "--wait")["run"]).stdout)
+
+    def test_retry_of_a_member_triggered_run_is_refused(self):
+        self.node.add("greet", "--member", "join", "--node", self.node.name, "--", "false")
+        self.fleet.join("two", self.node)
+        failed = fleet.wait_until(lambda: self.node.ended("greet", "failed"), 30, "greet failed")[0]["run"]
+        self.assertIn("without KATYDID_MEMBER", self.node.run("retry", failed, status=fleet.FAILED).stderr)
+        self.assertEqual(len(self.node.runs("greet")), 1)
+
+    def test_retry_runs_a_join_that_was_given_up(self):
+        clock = pathlib.Path(self.fleet.path("clock"))
+        clock.write_bytes(bytes(8))
+        clock.chmod(0o644)
+        self.node.stop()
+        self.node.environment["KATYDID_CLOCK_OFFSET_MS"] = str(clock)
+        self.node.start()
+        self.node.add("a", "--event", "go", "--rate", "100", "--", "true")
+        self.node.add("b", "--after", "a", "--rate", "100", "--", "test", "-e", self.mended)
+        self.node.add("join", "--after", "a", "--after", "b", "--shell", 'echo "$KATYDID_UPSTREAM_RUNS"')
+        for _ in range(65):
+            self.node.run("emit", "go", "--wait", status=None)
+        fleet.wait_until(lambda: len(self.node.ended("b", "failed")) == 65, 60, "b has failed each time")
+        with open(clock, "r+b") as offset:  # in place, because the agent maps the file
+            offset.write(struct.pack("=q", 61 * 60 * 1000))
+        self.fleet.environment.update(self.node.environment)
+        self.node.run("clock", "trust", status=None)
+        missed = fleet.wait_until(lambda: self.node.ended("join", "missed"), 30, "the oldest chain is given up")
+        self.assertEqual([row["reason_code"] for row in missed], ["join_given_up"])
+        self.assertIn("upstream runs", self.node.run("retry", "join", status=fleet.FAILED).stderr)
+        self.mend()
+        a, b = (min(self.node.ended(job), key=lambda row: row["started"])["run"] for job in "ab")
+        b = self.node.ask("retry", b, "--wait")["run"]
+        again = self.node.ask("retry", "join", "--wait")["run"]
+        self.assertEqual(self.node.run("logs", again).stdout.split(), [a, b])
 
     def test_retry_has_the_old_files_and_continues_their_chain(self):
         folder = self.fleet.path("in")
