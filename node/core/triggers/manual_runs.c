@@ -21,6 +21,7 @@
 #include "proto/record/change_records.h"
 #include "proto/record/ledger_records.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -142,15 +143,30 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     }
 }
 
+static int by_stamp(const void *left, const void *right)
+{
+    const struct table_run_request *const *a = left, *const *b = right;
+    if ((*a)->body.stamp != (*b)->body.stamp)
+        return (*a)->body.stamp < (*b)->body.stamp ? -1 : 1;
+    return memcmp(&(*a)->record->id, &(*b)->record->id, sizeof(*a)->record->id);
+}
+
+// Requests start in the order in which they were made, so that `--busy replace` leaves the newest running.
 void manual_runs_resume(struct schedule *schedule, const char *job)
 {
+    AUTO_FREE const struct table_run_request **rows = NULL;
+    size_t count = 0, capacity = 0;
     for (const struct table_run_request *row = NULL;
          (row = table_next_run_request(&schedule->self->table, row));) {
         char name[NAME_JOB_SIZE];
         recovery_request_job(&row->body, name);
         if (row->body.action == RUN_REQUEST_RUN && strcmp(name, job) == 0)
-            manual_runs_execute(schedule, row);
+            *APPEND(rows, count, capacity) = row;
     }
+    if (count)
+        qsort(rows, count, sizeof *rows, by_stamp);
+    for (size_t i = 0; i < count; i++)
+        manual_runs_execute(schedule, rows[i]);
 }
 
 static void close_request(struct schedule *schedule, struct job *job, const struct hash *id)

@@ -369,6 +369,38 @@ static void catch_up_all_skips_neither_a_rerun_nor_the_next_run(void **state)
     }
 }
 
+static void manual_runs_that_waited_for_a_node_start_in_order(void **state)
+{
+    (void)state;
+    const struct sim_job job = {.name = "work",
+                                .at_ms = scenario_time("2026-09-23 10:00:00"),
+                                .node = "n3",
+                                .busy = DEFINITION_BUSY_QUEUE,
+                                .work = {"for=1000"}};
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
+    struct hash requests[6];
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(10));
+    sim_node_shut_down(sim->nodes[2]);
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        sim_run(sim, SECONDS(15));
+        const struct sim_record record = sim_job_run(sim, "work");
+        requests[i] = record.id.hash;
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+    }
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, SECONDS(30));
+    const struct attempt_table *runs = &jobs_find(&sim->nodes[2]->core->jobs, "main/work")->attempts;
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        const struct attempts_row *run = FIND_BY(runs->items, runs->count, key.cause, &requests[i]);
+        assert_non_null(run);
+        assert_true(run->settled_ms > last_ms);
+        last_ms = run->settled_ms;
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +421,7 @@ int main(void)
         cmocka_unit_test(lost_manual_run_starts_again_while_its_request_is_valid),
         cmocka_unit_test(time_offline_is_not_overstated_in_a_large_fleet),
         cmocka_unit_test(catch_up_all_skips_neither_a_rerun_nor_the_next_run),
+        cmocka_unit_test(manual_runs_that_waited_for_a_node_start_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
