@@ -149,6 +149,10 @@ static bool find_awaited(const struct trigger_sources *sources, const struct job
         const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
         if (group->first[i] || !upstream || time_of(group) <= stamp_wall_ms(upstream->spec.since))
             continue;
+        // After a file change or a boot on another node, this node has no upstream task to wait for
+        if (!of->window && !group->key.root.time_ms && job->spec.is_per_node && upstream->row &&
+            upstream->spec.is_per_node && jobs_runs_on(sources->jobs, upstream, &sources->self->id))
+            return false;
         *ret_index = (uint8_t)i;
         return true;
     }
