@@ -208,11 +208,14 @@ static bool is_unwanted_retry(const struct schedule *schedule, const struct job 
 }
 
 // Records the outcome of an attempt that cannot start under any version of the job. It is `missed` unless it
-// was claimed ahead for a due time that the edit has removed, or for changed files, which get a new run.
+// was claimed ahead for a due time that the edit has removed, or for changed files that get a new run, which
+// they do unless the command has failed on them.
 static void close_edited(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    bool is_file = attempts_is_event(&pending->key) &&
-                   cause_kind(schedule->sources, job, pending->key.trigger) == FRAME_FILE;
+    bool is_file =
+        attempts_is_event(&pending->key) &&
+        cause_kind(schedule->sources, job, pending->key.trigger) == FRAME_FILE &&
+        (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
     if ((is_file || pending->key.due_ms > stamp_wall_ms(job->spec.since)) &&
         !run_version_is_of_schedule(job, &pending->key))
         schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
