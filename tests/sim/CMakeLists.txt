@@ -47,6 +47,9 @@ katydid_test(sim.seed_800469 NICE PROGRAM sim_seeds --seed 800469 --count 1)
 katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
+# File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.
+katydid_test(sim.crossings_edited_retry NICE PROGRAM sim_seeds --crossings --seed 1799200064 --count 1)
+katydid_test(sim.crossings_local_join NICE PROGRAM sim_seeds --crossings --seed 1799200671 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

@@ -134,6 +134,8 @@ static void check_reported(const struct check *check, const struct judged *judge
 static bool went_well(const struct check *check, const struct judged *judged)
 {
     const struct crossing_job *job = &check->history->jobs[judged->task.job];
+    if (judged->progress.failure_count && job->retry == RETRIES_NONE)
+        return false; // only a resume has made up for it
     if (judged->progress.attempt_count)
         return judged->progress.ok_ms <
                judged->expected.due_ms + model_grace_ms(check->history, judged->task.job) - MODEL_SETTLE_MS;
@@ -161,6 +163,12 @@ static void check_healthy(const struct check *check, size_t job)
     for (size_t i = 0; last && i < history->attempt_count; i++) // an older run may have ended after it
         is_last_well &= history->attempts[i].job != job || history->attempts[i].end == END_OK ||
                         (history->attempts[i].ended_ms < last->expected.due_ms && !is_judged_per_node);
+    // A file's run that ends after the last round opens a window in which the other parent is no longer due
+    for (size_t i = 0;
+         history->jobs[job].has_window && history->jobs[0].trigger == ON_FILE && i < history->attempt_count;
+         i++)
+        is_last_well &= history->attempts[i].job != 0 ||
+                        history->attempts[i].ended_ms < (CROSSING_ROUND_COUNT + 1) * CROSSING_ROUND_MS;
     if (last && is_all_well)
         require(check, last, SIM_RULE_HEALTHY, !is_named(check, job, 0, CROSSING_NEVER),
                 "and all before it went well, but status named the job");

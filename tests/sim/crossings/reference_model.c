@@ -198,13 +198,14 @@ static void apply_pause(const struct crossing_history *history, struct model_tas
               "the job was paused");
 }
 
-// A run that an upstream job triggered cannot finish under its old definition, and may end as missed.
+// A run that an upstream job triggered cannot finish under its old definition, and may end as missed. So
+// may the retry of a run for changed files.
 static void apply_edit(const struct crossing_history *history, struct model_task task,
                        struct model_expectation *expectation)
 {
     const struct crossing_job *job = &history->jobs[task.job];
     const struct crossing_span edit = {job->edited_ms, job->edited_ms + MODEL_RACE_MS};
-    if (job->parents &&
+    if ((job->parents || (job->trigger == ON_FILE && model_progress_of(history, task).failure_count)) &&
         overlaps(edit, expectation->due_ms, waited_until_ms(history, task, expectation->due_ms)))
         limit(expectation, MODEL_EXPECTED, "the job was edited during the run");
 }

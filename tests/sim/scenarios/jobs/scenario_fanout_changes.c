@@ -300,9 +300,11 @@ static void failover_does_not_turn_a_punctual_run_into_a_late_one(void **state)
         struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
         scenario_define(sim->nodes[0], &job);
         scenario_until(sim, "2026-09-22 10:01:30");
-        sim_node_kill_network(scenario_owner(sim, "work"));
+        sim_node_power_cut(scenario_owner(sim, "work"));
         scenario_until(sim, "2026-09-22 10:05:00");
-        assert_int_equal(scenario_starts(sim, "work"), 2); // the second due time was skipped
+        assert_true(sim->check->start_count >= 2);
+        for (size_t i = 0; i < sim->check->start_count; i++) // the second due time was skipped
+            assert_int_equal(sim->check->starts[i].due_ms, job.anchor_ms);
         scenario_end(sim);
     }
 }
