@@ -6,11 +6,11 @@ import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State }
 import { Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { QUEUE_LIMIT } from "./retries.js";
 import { linkTo } from "./route.js";
-import { RUN_FIELDS, RunTable, Strip, runsOf, useLastCounts } from "./rows.jsx";
+import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { shortJob, time } from "./format.js";
 
 const RUN_COUNT = 25;
-const FIELDS = "name,version,when_text,where_text,spread,owner,keepers,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
+const FIELDS = "name,version,when_text,where_text,owner,keepers,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
 
 // Returns the names of the jobs running on any node, optionally limited to `job`. A job's `running` field cannot be
 // used, because it covers only the queried node.
@@ -21,18 +21,17 @@ export function useRunning(job) {
 }
 
 export function JobState({ job, running }) {
-    const counts = useLastCounts(job);
     if (job.health === "overdue") return <State word="overdue" />;
     if (running.has(job.name)) return <State word="running" />;
     if (job.state_unknown) return <State word="unknown" tone="warn" />;
     if (job.health === "asleep") return <State word="asleep" />;
     if (job.health === "retrying") return <><State word="retrying" /> <span class="quiet"><Relative atMs={job.retry_ms} isAhead /></span></>;
-    const last = counts ?? job.last;
+    const { last } = job;
     if (!last?.outcome) return <span class="quiet">not yet</span>;
     return (
         <>
             <State word={last.outcome} /> <span class="quiet"><Relative atMs={Math.min(last.due_ms, nowMs())} /></span>
-            {counts && <div class="quiet">{counts.reason}</div>}
+            {last.reason && <div class="quiet">{last.reason}</div>}
         </>
     );
 }

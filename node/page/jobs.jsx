@@ -12,7 +12,7 @@ import { JobStrip } from "./rows.jsx";
 import { count, number } from "./format.js";
 
 const PAGE_COUNT = 50;
-const FIELDS = "name,when_text,where_text,spread,owner,paused,next,last,health,retry,state_unknown,problem,conflict_count,job_count,match_count";
+const FIELDS = "name,when_text,where_text,owner,paused,next,last,health,retry,state_unknown,problem,conflict_count,job_count,match_count";
 const FILTERS = [["", "All"], ["failed", "Failing"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
 const columnsOf = (running) => [

@@ -1,5 +1,5 @@
 // overview.jsx - the overview: problems that need attention, then nodes and running, upcoming and recent runs.
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ask, itemsOf, queueEntriesOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
 import { kinds, listen, nowMs, useQuery, useLoad } from "./live.js";
@@ -102,16 +102,28 @@ function lastEnded(runs) {
 
 // Lists recently finished runs. Results from the event stream are shown immediately, because querying all nodes is slow
 // and misses long runs whose due time is old.
+// A run on every node has no event of its own, so the end of a task makes the page ask for the runs of that job.
 function RecentRuns() {
-    const [streamed, setStreamed] = useState([]), hasEnded = (run) => run.outcome && !run.retrying && !run.is_part;
-    useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setStreamed((old) => lastEnded([run, ...old]))), []);
+    const [streamed, setStreamed] = useState([]), staleJobs = useRef(new Set()).current;
+    const isFinal = (run) => run.outcome && !run.retrying, hasEnded = (run) => isFinal(run) && !run.is_part;
+    const add = (runs) => setStreamed((old) => lastEnded([...runs, ...old]));
+    useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && add([run])), []);
+    async function loadStale(signal) {
+        const jobs = [...staleJobs].slice(-ROW_COUNT);
+        staleJobs.clear();
+        for (const job of jobs) {
+            const answer = await ask("/v1/runs", { job, limit: ROW_COUNT, fields: RUN_FIELDS }, { signal });
+            add(itemsOf(answer, "run").filter(hasEnded));
+        }
+    }
+    const folded = useLoad("stale", loadStale, { on: (name, run) => name === "run" && run.is_part && isFinal(run) && staleJobs.add(run.job) });
     const asked = useQuery("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
     const runs = lastEnded([...streamed, ...itemsOf(asked.answer, "run").filter(hasEnded)]);
     return (
         <Section title="Recent runs" aside={<a href={linkTo("timeline")}>timeline</a>}>
             <RunTable runs={runs} hasJob />
             {asked.answer && !runs.length && <p class="quiet">No recent runs.</p>}
-            <LoadState of={asked} />
+            <LoadState of={folded.error ? folded : asked} />
         </Section>
     );
 }

@@ -75,15 +75,6 @@ function throttled(act) {
     return done;
 }
 
-// Returns the last run of a job on every node that has ended, unless it succeeded. The job's own `last` has only what
-// the nodes that answered say about themselves.
-export function useLastCounts(job) {
-    const load = (signal) => throttled(() => ask("/v1/runs", { job: job.name, limit: 2, fields: RUN_FIELDS }, { signal }));
-    const on = (name, data) => name === "member" || endOf(job.name)(name, data);
-    const run = runsOf(useLoad(job.spread === "all" && job.name, load, { on, everyMs: 60000 }).answer).find(({ outcome }) => outcome);
-    return run?.part_count > 0 && run.outcome !== "ok" ? run : null;
-}
-
 // Shows a job's latest outcomes, fetching them only while the row is on screen.
 export function JobStrip({ job }) {
     const place = useRef(), [isVisible, setVisible] = useState(false), kept = useRef();

@@ -33,6 +33,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_INSTANT(70, struct control_request, until_ms),
     CODEC_ANY(60, struct control_request, without_jobs),
     CODEC_ANY(280, struct control_request, owner_only),
+    CODEC_ANY(290, struct control_request, folds_last),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,
@@ -138,6 +139,11 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_ANY(48, struct control_job, is_unknown),
     CODEC_NUMBER(230, struct control_job, health, 0, HEALTH_PROBLEM),
     CODEC_ANY(231, struct control_job, retry_ms),
+    CODEC_REASON(290, struct control_job, last_reason),
+    CODEC_ANY(291, struct control_job, last_task_count),
+    CODEC_ANY(292, struct control_job, last_ok_count),
+    CODEC_ANY(293, struct control_job, last_failed_count),
+    CODEC_ANY(294, struct control_job, last_offline_count),
 };
 
 static const struct codec_field RUN_FIELDS[] = {

@@ -111,6 +111,7 @@ struct control_request {
     bool conflicts, paused, replicas;
     bool without_jobs;
     bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
+    bool folds_last; // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
@@ -222,6 +223,10 @@ struct control_job {
     enum health_state health;
     int64_t retry_ms; // start time of the next retry, or 0 if none is pending
     bool is_unknown;  // a node that runs the job did not answer, so its state may be out of date
+    // Set if the request had `folds_last`, and the last run of a per-node job that ended did not succeed.
+    // `last_due_ms` and `last_status` then describe that run as a whole.
+    const char *last_reason;
+    uint32_t last_task_count, last_ok_count, last_failed_count, last_offline_count;
 };
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.

@@ -30,7 +30,6 @@ static int add_job(void *context, const struct job_view *view)
         .last = view->row->last_status,
         .health = view->row->health,
         .is_paused = view->row->paused,
-        .is_per_node = definition->spread == DEFINITION_SPREAD_ALL,
         .is_hook = upstream_is_hook(definition)};
     return COMMAND_DONE;
 }

@@ -11,7 +11,7 @@ struct graph_job {
     const struct definition *definition; // NULL unless the job depends on another
     enum ledger_status last;             // outcome of the last run, or LEDGER_OPEN
     enum health_state health;
-    bool is_paused, is_hook, is_per_node;
+    bool is_paused, is_hook;
 };
 
 struct graph {              // a zeroed struct is empty

@@ -36,8 +36,10 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
                           struct job_view *ret_view)
 {
     struct control_reply reply;
-    const struct control_request request = {
-        .kind = CONTROL_JOB, .job = job, .owner_only = !client->wants_health};
+    const struct control_request request = {.kind = CONTROL_JOB,
+                                            .job = job,
+                                            .owner_only = !client->wants_health,
+                                            .folds_last = client->folds_last};
     *ret_view = (struct job_view){0};
     bool is_found = client_find(client, &request, CONTROL_REPLY_JOB, &reply);
     if (is_found && strcmp(reply.is.job.job, job) != 0)
@@ -133,7 +135,7 @@ static int visit_reply(struct walk *walk, const struct control_reply *reply)
 static int fetch_batch(struct client *client, struct walk *walk)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
-    struct control_request request = {.kind = CONTROL_JOBS, .names = names};
+    struct control_request request = {.kind = CONTROL_JOBS, .names = names, .folds_last = client->folds_last};
     struct control_reply reply;
     int status = COMMAND_DONE;
     for (size_t i = walk->next; i < walk->end; i++)

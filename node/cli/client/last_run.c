@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -51,38 +50,6 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
     }
     last.has_more = !is_over && row_count == LAST_RUN_ROWS_MAX;
     return last;
-}
-
-bool last_run_fetch_counts(struct client *client, const char *job, struct last_counts *ret)
-{
-    struct control_reply reply;
-    bool has_ended = false, is_found = false;
-    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = 2});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        const struct control_run *run = &reply.is.run;
-        if (has_ended || run->is_task || run->status == LEDGER_OPEN)
-            continue;
-        has_ended = true;
-        is_found = run->task_count && run->status != LEDGER_OK;
-        if (!is_found)
-            continue;
-        *ret = (struct last_counts){.row = *run};
-        reason_append(&ret->reason, run->reason);
-    }
-    return is_found;
-}
-
-void last_run_add_counts(const struct last_counts *counts, json_t *job)
-{
-    struct control_reply reply = {.kind = CONTROL_REPLY_RUN, .is.run = counts->row};
-    struct control_run *row = &reply.is.run;
-    row->job = row->owner = row->node = row->trigger_text = row->task_text = "";
-    row->reason = counts->reason.packed;
-    json_object_set_new(
-        job, "last",
-        reply_json(
-            &reply,
-            "due,outcome,reason,reason_code,reason_clauses,part_count,parts_ok,parts_failed,parts_offline"));
 }
 
 // Updates `line` with the last non-blank line in `data`. `*size` is the length of the current line so far, or

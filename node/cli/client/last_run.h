@@ -8,9 +8,6 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/output/print.h"
-#include "proto/reason/reason.h"
-
-#include <jansson.h>
 
 enum {
     LAST_RUN_TIMEOUT_MS = 1500, // time limit for all queries of one command together
@@ -31,17 +28,6 @@ bool last_run_failed(const struct control_job *row);
 
 // Fetches details of the job's most recent failure. `until_ms` is a deadline on clock_now_ms().
 struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
-
-struct last_counts {        // the last run of a job on every node that has ended
-    struct control_run row; // its texts are not valid
-    struct reason reason;   // such as "3 ok, 1 offline"
-};
-
-// Fetches the outcome and the counts of that run. Returns false if there is none, or if it succeeded. The
-// job's own row has only what the nodes that answered say about themselves.
-bool last_run_fetch_counts(struct client *client, const char *job, struct last_counts *ret);
-// Puts the outcome and the counts into `last` of the job's JSON document.
-void last_run_add_counts(const struct last_counts *counts, json_t *job);
 
 // Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start, over a
 // second connection to the agent that the client `origin` is connected to. Returns an empty text if the

@@ -189,6 +189,7 @@ void api_tick(struct api *api)
         [ANSWER_REPLICATING] = api_leave_replicate,
         [ANSWER_LEAVING] = api_leave_more,
         [ANSWER_LISTING] = api_list_more,
+        [ANSWER_FOLDING] = finish_query,
         [ANSWER_PAGING] = api_window_more,
         [ANSWER_METRICS_QUERY] = api_metrics_more,
         [ANSWER_SETTLING] = api_status_ask,

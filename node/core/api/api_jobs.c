@@ -128,6 +128,20 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
     job_text_where(definition, where);
 }
 
+// Replaces the result that a single node reported by the outcome of the run as a whole, if it was looked up.
+static void add_last_run(const struct answer_last_run *last, struct control_job *out)
+{
+    if (!last->row.task_count || strcmp(last->job, out->job) != 0)
+        return;
+    out->last_due_ms = last->row.due_ms;
+    out->last_status = last->row.status;
+    out->last_reason = last->reason.packed;
+    out->last_task_count = last->row.task_count;
+    out->last_ok_count = last->row.ok_count;
+    out->last_failed_count = last->row.failed_count;
+    out->last_offline_count = last->row.offline_count;
+}
+
 // Adds the job's status to a reply built by build_signed_reply, and sends it.
 static void reply_job(struct api *api, const struct answer *answer, const struct job *job,
                       struct control_reply reply)
@@ -152,6 +166,7 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
         out->next_ms -= api->self->clock.correction_ms;
     out->last_due_ms = state.health.summary.last_ms;
     out->last_status = state.health.summary.last_status;
+    add_last_run(&answer->last_run, out);
     out->problem = state.health.problem.packed[0] ? state.health.problem.packed : blackout.packed;
     // Say that the problem is another node's, unless it holds for the job on every node.
     const enum reason_code code = reason_code(out->problem);
@@ -261,6 +276,8 @@ static void reply_details(struct api *api, const struct answer *answer, const st
 void api_job_done(struct api *api, struct answer *answer)
 {
     struct job *job = find_or_refuse(api, answer->client, answer->job);
+    if (job && !answer->last_run.job[0] && api_query_last_run(api, answer, job))
+        return;
     if (job) {
         reply_details(api, answer, job);
         answer_last(api->answers, answer->client, 0, "%s", "");

@@ -101,7 +101,22 @@ static void send_job(struct step *step, const struct job *job)
 {
     step->list->sent_count++;
     step->api->self->effort.scores += LIST_REPLY_SCORES;
-    api_job_reply(step->api, step->answer, job);
+    if (!api_query_last_run(step->api, step->answer, job))
+        api_job_reply(step->api, step->answer, job);
+}
+
+static bool awaits_last_run(const struct step *step)
+{
+    return step->answer->last_run.job[0];
+}
+
+// Sends the job whose last run has been looked up, unless it was deleted in the meantime.
+static void send_awaited_job(struct step *step)
+{
+    const struct job *job = jobs_find(step->api->jobs, step->answer->last_run.job);
+    if (job && job->row)
+        api_job_reply(step->api, step->answer, job);
+    step->answer->last_run.job[0] = '\0';
 }
 
 static struct api_job_state state_of(const struct step *step, const struct job *job)
@@ -159,7 +174,8 @@ static bool scan_jobs(struct step *step, uint64_t budget)
     const struct jobs *jobs = step->api->jobs;
     uint64_t *scores = &step->api->self->effort.scores;
     size_t at = jobs_count_up_to(jobs, step->list->last);
-    for (; at < jobs->count && *scores < budget; at++, *scores += OWNER_JOB_SCORES) {
+    for (; at < jobs->count && *scores < budget && !awaits_last_run(step);
+         at++, *scores += OWNER_JOB_SCORES) {
         if (!jobs->items[at]->row)
             continue;
         step->list->tally.job_count++;
@@ -176,7 +192,7 @@ static bool send_soonest(struct step *step, uint64_t budget)
     struct heap_entry first;
     while (is_below_limit(step) && heap_first(&step->list->soonest, &first)) {
         const struct job *job = first.index < jobs->index_count ? jobs->by_index[first.index] : NULL;
-        if (step->api->self->effort.scores >= budget)
+        if (step->api->self->effort.scores >= budget || awaits_last_run(step))
             return false;
         heap_remove(&step->list->soonest, first.index);
         if (job && job->row)
@@ -193,7 +209,12 @@ void api_list_more(struct api *api, struct answer *answer)
     for (size_t i = 0; i < view->count && step.owner_count < COUNT_OF(step.owners); i++)
         if (node_id_is_among(&view->nodes[i].rank.id, step.list->owners, step.list->owner_count))
             step.owners[step.owner_count++] = &view->nodes[i];
-    if (!scan_jobs(&step, budget) || !send_soonest(&step, budget)) {
+    if (awaits_last_run(&step))
+        send_awaited_job(&step);
+    const bool is_complete = scan_jobs(&step, budget) && send_soonest(&step, budget);
+    if (awaits_last_run(&step))
+        return;
+    if (!is_complete) {
         answer->stage = ANSWER_LISTING;
         answer->poll_ms = api->self->now_ms;
         return;

@@ -27,6 +27,10 @@ enum {
     // one node are found in the same way.
     DUPLICATE_SEARCH_MIN = 2000,
     OFFLINE_SEARCH_MS = 2000, // time limit for finding the runs that lack only an offline node
+    // Time limits for looking up the last runs of one job listing, for healthy and for unhealthy jobs
+    LAST_RUN_HEALTHY_MS = 1500,
+    LAST_RUN_UNHEALTHY_MS = 3000,
+    LAST_RUN_LIMIT = 2, // the newest run may still be in progress
 };
 
 // Adds the start time and current state to the runs that are still in progress, on this node or on peers. The
@@ -501,6 +505,53 @@ static bool query_offline_runs(struct api *api, struct answer *answer)
     return true;
 }
 
+bool api_query_last_run(struct api *api, struct answer *answer, const struct job *job)
+{
+    struct answer_last_run *last = &answer->last_run;
+    if (!answer->folds_last || answer->local || !job->spec.is_per_node)
+        return false;
+    if (!last->began_ms)
+        last->began_ms = api->self->now_ms;
+    const bool is_bad = health_is_bad(api_job_state(api, job, answer->health_query).health.summary.state);
+    if (api->self->now_ms - last->began_ms > (is_bad ? LAST_RUN_UNHEALTHY_MS : LAST_RUN_HEALTHY_MS))
+        return false;
+    *last = (struct answer_last_run){.began_ms = last->began_ms};
+    snprintf(last->job, sizeof last->job, "%s", job->name);
+    answer->stage = ANSWER_FOLDING;
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = job->name, .run = "", .limit = LAST_RUN_LIMIT};
+    struct answer *lookup = answer_new(api->answers, answer->client, &request);
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
+                                 .job = lookup->job,
+                                 .until_ms = api->self->wall_ms,
+                                 .limit = lookup->limit};
+    lookup->parent = answer;
+    peer_query_fleet(api->ingest, lookup, &query);
+    return true;
+}
+
+// Hands the newest run that has ended to the request that waits for it, and wakes that request.
+static void finish_last_run(struct api *api, struct answer *lookup)
+{
+    struct answer_last_run *last = &lookup->parent->last_run;
+    for (size_t i = 0, seen = 0; i < lookup->history.count && seen < lookup->limit; i++) {
+        struct api_row_texts texts;
+        if (!passes_filter(api, lookup, &lookup->history.items[i]))
+            continue;
+        const struct control_run row = api_run_row(api, &lookup->history.items[i], &texts);
+        seen++;
+        if (row.status == LEDGER_OPEN)
+            continue;
+        if (row.status != LEDGER_OK) {
+            last->row = row;
+            reason_append(&last->reason, row.reason);
+        }
+        break;
+    }
+    lookup->parent->poll_ms = api->self->now_ms;
+    answer_end(api->answers, lookup);
+}
+
 void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
@@ -518,6 +569,10 @@ void api_runs_done(struct api *api, struct answer *answer)
     if (!answer->run_prefix[0])
         api_add_open_rows(api, answer);
     history_sort(&answer->history);
+    if (answer->parent) {
+        finish_last_run(api, answer);
+        return;
+    }
     size_t sent = 0, at = 0;
     for (; at < answer->history.count && sent < answer->limit; at++)
         sent += api_reply_if_match(api, answer, &answer->history.items[at]);

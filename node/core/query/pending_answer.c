@@ -62,6 +62,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     answer->local = request->local;
     answer->replicas = request->replicas;
     answer->owner_only = request->owner_only;
+    answer->folds_last = request->folds_last;
     *APPEND(answers->items, answers->count, answers->capacity) = answer;
     return answer;
 }

@@ -17,6 +17,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/local/control_protocol.h"
+#include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
 
 struct event_row;
@@ -30,6 +31,7 @@ enum answer_stage {
     ANSWER_WAITING,       // waiting for a manually started run to end; polls periodically
     ANSWER_POLLING,       // following the output of a remote run by polling once per second
     ANSWER_LISTING,       // sending the job list, one batch per event loop step
+    ANSWER_FOLDING,       // looking up the last run of a per-node job
     ANSWER_PAGING,        // sorting and sending a page of runs, in batches
     ANSWER_STORING,       // waiting for records to be safely on disk
     ANSWER_DRAINING,      // waiting until this node neither owns nor runs any job
@@ -82,6 +84,13 @@ struct answer_metrics {
     bool has_jobs;
 };
 
+struct answer_last_run {     // the last run of a per-node job as a whole, for a JOB or JOBS request
+    char job[NAME_JOB_SIZE]; // the job whose reply waits for the lookup, or ""
+    uint64_t began_ms;       // monotonic time of the request's first lookup, or 0
+    struct control_run row;  // its texts are not valid; without tasks if there is no such run or it succeeded
+    struct reason reason;
+};
+
 struct answer {
     uint64_t client;
     uint64_t query; // id of the query in progress, or 0 if none
@@ -96,7 +105,7 @@ struct answer {
     struct hash cause;
     int64_t at_ms;
     uint32_t limit;
-    bool failed, duplicates, follow, local, replicas, owner_only;
+    bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
     bool has_run;    // for a LOGS request: true once the full run id is known
     bool has_result; // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
@@ -135,6 +144,10 @@ struct answer {
     size_t put_count;
     struct answer_metrics metrics;
     struct answer_list *list; // owned; used by JOBS requests, and by OWNER requests without a job
+    struct answer_last_run last_run;
+    // The request for which this one looks up a last run, or NULL. Both have the same client, so a disconnect
+    // ends both.
+    struct answer *parent;
 };
 
 struct answer_live_run { // a run that has started and has no result yet

@@ -300,7 +300,11 @@ bool route_read(const struct route *route, struct http_client *client, const str
         .client = client,
         // No limit is needed here, because the HTTP server already limits header and body size
         .arena.ceiling = SIZE_MAX,
-        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->mode == ROUTE_FOLLOW}};
+        .request = {.kind = route->kind,
+                    .job = "",
+                    .run = "",
+                    .follow = route->mode == ROUTE_FOLLOW,
+                    .folds_last = route->kind == CONTROL_JOBS || route->kind == CONTROL_JOB}};
     bool is_valid = parse_query(&parser, request->query) &&
                     (route->kind != CONTROL_PUT || parse_records(&parser, request->body));
     if (is_valid) {

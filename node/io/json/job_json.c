@@ -101,6 +101,13 @@ static void describe_state(struct object out, const struct control_job *job)
     const struct object last = object_child_if(out, "last", job->last_due_ms);
     object_time(last, "due", job->last_due_ms);
     object_outcome(last, "outcome", job->last_status);
+    if (object_has(last, job->last_task_count)) {
+        object_reason(last, "reason", job->last_reason);
+        object_count(last, "part_count", job->last_task_count);
+        object_count(last, "parts_ok", job->last_ok_count);
+        object_count(last, "parts_failed", job->last_failed_count);
+        object_count(last, "parts_offline", job->last_offline_count);
+    }
     object_reason(out, "problem", job->problem);
     object_enum(out, "health", OBJECT_WORDS(STATES), job->health);
     object_bool(out, "needs_attention", health_is_bad(job->health));

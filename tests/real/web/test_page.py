@@ -186,11 +186,16 @@ class OneFleet(Page):
         nas.run("run", "state-ok", "--wait")
         tab.wait("[aria-label='Recent runs'] tr", "state-ok")  # pi streams its results in order
         self.assertNotIn("state-retry", " ".join(tab.call("texts", "[aria-label='Recent runs'] tr")))
+        tab.wait("[aria-label='Recent runs'] tr", "state-all . ?failed 1 of 3 nodes failed")
+        self.assertEqual(sum("state-all" in row for row in tab.call("texts", "[aria-label='Recent runs'] tr")), 1)
         nas.run("rm", "state-ok")
         listed = next(job for job in nas.ask("jobs") if job["name"] == "state-all")
         for job in (listed, nas.ask("show", "state-all")):
             self.assertEqual([job["health"], *(job["last"][key] for key in ("outcome", "part_count", "parts_ok", "parts_failed"))],
                              ["failed", "failed", 3, 2, 1])
+        for path, parameters in (("/v1/jobs", {}), ("/v1/jobs", {"search": "state-", "limit": 1}), ("/v1/job", {"job": "state-all"})):
+            served = [job["last"] for job in self.http.parts(path, "job", **parameters) if job["name"] == "state-all"]
+            self.assertEqual(served, [listed["last"]])
         self.assertIn(b'katydid_job_nodes{name="state-all",state="failing"} 1', self.http.fetch("/metrics").body)
         tab.go("#/jobs?search=state-")
         for row in ("^state-all .*failed .* 1 of 3 nodes failed", "^state-retry .*retrying in", r"^state-slow overdue since \d\d:\d\d:\d\d: .*overdue"):

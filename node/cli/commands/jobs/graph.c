@@ -1,13 +1,11 @@
 // the `graph` command: draws the dependencies between jobs as an indented tree, for Graphviz, or as JSON.
 #include "node/calendar/join_window.h"
 #include "node/cli/client/job_graph.h"
-#include "node/cli/client/last_run.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
-#include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
@@ -101,19 +99,6 @@ static void choose(struct drawing *drawing, const struct graph_job *job)
             vertex->is_shown = upstream_matches(vertex->name, job->name, job->is_hook);
     }
     show_connected(drawing);
-}
-
-// Gives each shown job that runs on every node the outcome of its last run as a whole, as `jobs` does.
-static void fetch_outcomes(struct drawing *drawing, struct client *client)
-{
-    const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; i < drawing->graph.count && clock_now_ms() <= until_ms; i++) {
-        struct graph_job *job = &drawing->graph.jobs[i];
-        struct last_counts counts;
-        if (drawing->vertices[i].is_shown && job->is_per_node &&
-            last_run_fetch_counts(client, job->name, &counts))
-            job->last = counts.row.status;
-    }
 }
 
 static bool is_missing(const struct vertex *vertex)
@@ -291,10 +276,10 @@ int commands_graph(const struct command_line *line)
         return print_usage("--dot cannot be combined with --json");
     RETURN_IF_ERROR(line->argument_count ? session_open_job(line, NULL, &session)
                                          : session_open(line, &session));
+    session.client.folds_last = true;
     RETURN_IF_ERROR(graph_load(&drawing.graph, &session));
     build(&drawing);
     choose(&drawing, graph_find(&drawing.graph, session.view.job));
-    fetch_outcomes(&drawing, &session.client);
     if (command_line_has(line, "json"))
         print_document(&drawing);
     else if (command_line_has(line, "dot"))

@@ -28,7 +28,6 @@ struct row {                // one table row; its strings live in the list's are
     // True if the job is running on any node. `job.running` is not enough, because it covers only this node
     // and also counts suspended (frozen) runs.
     bool has_running;
-    bool is_per_node;
     // The job's first run that is queued or suspended, or NULL if none
     const struct control_queue_entry *waiting;
 };
@@ -64,13 +63,13 @@ static void add_row(struct list *list, const struct job_view *view)
     job_text_when(&view->signed_.definition,
                   &(struct job_text_viewer){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
     job_text_where(&view->signed_.definition, &where);
-    *row = (struct row){.job = *view->row,
-                        .when = copy_text(list, (const char *)when.data),
-                        .where = copy_text(list, (const char *)where.data),
-                        .reason = "",
-                        .is_per_node = view->signed_.definition.spread == DEFINITION_SPREAD_ALL,
-                        .rank = rank_of(view->row),
-                        .index = list->count};
+    *row = (struct row){
+        .job = *view->row,
+        .when = copy_text(list, (const char *)when.data),
+        .where = copy_text(list, (const char *)where.data),
+        .reason = view->row->last_task_count ? copy_text(list, reason_text(view->row->last_reason).text) : "",
+        .rank = rank_of(view->row),
+        .index = list->count};
     row->job.job = copy_text(list, view->job);
     row->job.owner = copy_text(list, view->row->owner);
     row->job.problem = copy_text(list, view->row->problem);
@@ -113,29 +112,13 @@ static void add_queue_state(const struct client *client, struct list *list)
         add_entry(list, &list->queues.entries[i]);
 }
 
-static bool add_counts(struct client *client, struct list *list, struct row *row)
-{
-    struct last_counts counts;
-    if (!last_run_fetch_counts(client, row->job.job, &counts))
-        return false;
-    row->job.last_status = counts.row.status;
-    row->job.last_due_ms = counts.row.due_ms;
-    row->reason = copy_text(list, reason_text(counts.reason.packed).text);
-    if (list->documents)
-        last_run_add_counts(&counts, json_array_get(list->documents, (size_t)(row - list->rows)));
-    return true;
-}
-
-// Fetches the details of the last runs, those of the failed jobs first in case the time runs out.
+// Fetches why the failed jobs failed, where the agent has not said so.
 static void add_reasons(struct client *client, struct list *list)
 {
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; i < 2 * list->count && clock_now_ms() <= until_ms; i++) {
-        struct row *row = &list->rows[i % list->count];
-        if ((row->rank == RANK_FAILED) != (i < list->count) ||
-            (row->is_per_node && add_counts(client, list, row)))
-            continue;
-        if (row->rank == RANK_FAILED && !row->job.problem[0] && !list->documents)
+    for (size_t i = 0; !list->documents && i < list->count; i++) {
+        struct row *row = &list->rows[i];
+        if (row->rank == RANK_FAILED && !row->job.problem[0] && !row->reason[0])
             row->reason = copy_text(list, last_run_fetch(client, row->job.job, until_ms).reason);
     }
 }
@@ -217,6 +200,7 @@ static void print_rows(struct list *list)
 static int fetch_jobs(struct session *session, struct list *list)
 {
     const struct control_reply *end = &session->client.end;
+    session->client.folds_last = true;
     int status = job_view_each(&session->client, &session->trust, add_job, list);
     if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) || !json_object_size(list->indexes))
         return status;

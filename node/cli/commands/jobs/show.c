@@ -4,7 +4,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/cli/client/job_view.h"
-#include "node/cli/client/last_run.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_yaml_export.h"
@@ -27,8 +26,6 @@ static struct print_text describe_next(const struct control_job *row, const stru
 }
 
 struct display {
-    const struct last_counts
-        *counts; // NULL unless the job runs on every node and its last run did not succeed
     const struct trust *trust;
     const struct job_view *view;
     struct zone_file zone;
@@ -158,10 +155,9 @@ static int print_job(const struct display *display)
     printf("\n");
     print_owners(row);
     wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
-    if (display->counts)
-        wrap_field("last      ", "%s %s: %s", ledger_status_text(display->counts->row.status),
-                   time_of(display, display->counts->row.due_ms).text,
-                   reason_text(display->counts->reason.packed).text);
+    if (row->last_task_count)
+        wrap_field("last      ", "%s %s: %s", ledger_status_text(row->last_status),
+                   time_of(display, row->last_due_ms).text, reason_text(row->last_reason).text);
     else if (row->is_unknown)
         wrap_field("last      ", "%s", "unknown: a node that runs the job did not answer");
     else if (row->last_due_ms)
@@ -182,8 +178,6 @@ static int print_document(const struct display *display)
     json_t *pauses = json_array(), *conflicts = json_array();
     json_object_set_new(object, "definition",
                         definition_document(&display->view->signed_, name_short_job(display->view->job)));
-    if (display->counts)
-        last_run_add_counts(display->counts, object);
     json_object_set_new(object, "pauses", pauses);
     json_object_set_new(object, "conflicts", conflicts);
     RETURN_IF_ERROR(show_pauses(display, pauses));
@@ -196,19 +190,12 @@ int commands_show(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     char name[NAME_JOB_SIZE];
-    struct client second = {0}; // leaves the reply about the job valid
-    struct last_counts counts;
     RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
     RETURN_IF_ERROR(session_open(line, &session));
-    session.client.wants_health = true;
+    session.client.wants_health = session.client.folds_last = true;
     RETURN_IF_ERROR(job_view_open(&session.client, &session.trust, name, &session.view));
     struct display display = {
         .trust = &session.trust, .view = &session.view, .zone = zone_file_local(), .now_ms = clock_wall_ms()};
-    if (session.view.signed_.definition.spread == DEFINITION_SPREAD_ALL &&
-        client_open_quietly(session.client.directory, &second) &&
-        last_run_fetch_counts(&second, name, &counts))
-        display.counts = &counts;
-    client_close(&second);
     return command_line_has(line, "json") ? print_document(&display) : print_job(&display);
 }
 

@@ -407,11 +407,53 @@ static void wider_selector_creates_no_past(void **state)
     scenario_end(sim);
 }
 
+static void count_folded(const struct control_reply *reply, void *context)
+{
+    struct report *report = context;
+    if (reply->kind != CONTROL_REPLY_JOB)
+        return;
+    report->run_count++;
+    report->task_count += reply->is.job.last_task_count;
+    if (reply->is.job.last_task_count)
+        assert_string_equal(reason_text(reply->is.job.last_reason).text, "1 of 4 nodes failed");
+}
+
+static void assert_listed(struct sim_node *node, struct control_request request, size_t jobs, size_t folded)
+{
+    struct report report = {0};
+    request.job = request.job ? request.job : "";
+    request.run = "";
+    request.folds_last = true;
+    scenario_request(node, &request, count_folded, &report);
+    assert_int_equal(report.run_count, jobs);
+    assert_int_equal(report.task_count, 4 * folded);
+}
+
+static void job_listing_folds_the_last_run_of_each_job(void **state)
+{
+    (void)state;
+    struct sim_job job = {.work = {"for=1000", "failing-node=3"}};
+    struct sim *sim = begin(2, job);
+    struct sim_node *node = sim->nodes[1];
+    job.name = "zip";
+    job.every_ms = MINUTES(10);
+    job.spread = DEFINITION_SPREAD_ALL;
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 10:11:00");
+    assert_listed(node, (struct control_request){.kind = CONTROL_JOBS}, 4, 2);
+    assert_listed(node, (struct control_request){.kind = CONTROL_JOBS, .limit = 1}, 1, 1);
+    assert_listed(node, (struct control_request){.kind = CONTROL_JOBS, .at_ms = LIMIT_WALL_MS_MAX}, 2, 2);
+    assert_listed(node, (struct control_request){.kind = CONTROL_JOBS, .local = true}, 4, 0);
+    assert_listed(node, (struct control_request){.kind = CONTROL_JOB, .job = "main/zip"}, 1, 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(downstream_job_runs_once_after_the_last_node),
         cmocka_unit_test(one_failed_node_fails_the_run),
+        cmocka_unit_test(job_listing_folds_the_last_run_of_each_job),
         cmocka_unit_test(run_is_open_until_its_retries_end),
         cmocka_unit_test(offline_node_is_awaited_until_its_window_closes),
         cmocka_unit_test(summary_survives_a_restart_of_any_node),
