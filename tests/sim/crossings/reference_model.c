@@ -302,6 +302,12 @@ static void apply_rollout(const struct crossing_history *history, struct model_t
                 progress.started_ms <= history->outage.from_ms + MODEL_RACE_MS &&
                 history->outage.from_ms < waited_until_ms(history, other, progress.started_ms))
                 limit(expectation, MODEL_EXPECTED, "a node died during a rollout");
+            // The next task counts as lost if it was sent to a node that was not yet known to be offline
+            if (is_own_run && other.task + 1 == history->down_node && other.task < task.task &&
+                overlaps((struct crossing_span){progress.ended_ms - MODEL_RACE_MS,
+                                                progress.ended_ms + MODEL_RACE_MS},
+                         history->outage.from_ms, history->outage.from_ms))
+                limit(expectation, MODEL_EXPECTED, "a node died as its task was sent");
             if (other.round > task.round && progress.started_ms < own.started_ms &&
                 ready_ms(history, task, expectation->due_ms) > expectation->due_ms)
                 limit(expectation, MODEL_EXPECTED, "a later rollout began before the node was back");
