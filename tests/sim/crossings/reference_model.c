@@ -239,8 +239,12 @@ static void apply_skip(const struct crossing_history *history, struct model_task
             other->ended_ms - other->started_ms < MODEL_SETTLE_MS && is_disturbed)
             continue; // late runs do not push out the present one
         // What fires while a run is caught up after an outage may wait for that run instead
+        const struct model_progress progress =
+            model_progress_of(history, (struct model_task){other->job, other->round, other->task});
+        const bool is_rerun = progress.started_ms < other->started_ms && !progress.failure_count;
         const bool is_caught_up =
-            overlaps(history->outage, other->started_ms - MODEL_SETTLE_MS, other->started_ms) && is_late;
+            overlaps(history->outage, other->started_ms - MODEL_SETTLE_MS, other->started_ms) &&
+            (is_late || (is_rerun && job->catch_up == CATCHES_UP_ALL));
         if (surely_contains(span, due_ms) && !is_disturbed && !is_caught_up && job->trigger != ON_FILE)
             limit(expectation, MODEL_FORBIDDEN, "the previous run was still running");
         else if (overlaps(span, due_ms - MODEL_SETTLE_MS, ready_ms(history, task, due_ms) + MODEL_RACE_MS))
