@@ -619,7 +619,7 @@ void __wrap_triggers_on_file(struct schedule *schedule, const struct frame *fram
 {
     for (size_t i = 0; is_planted(PAUSES_DROP_FILES) && i < schedule->jobs->count; i++)
         if (schedule->jobs->items[i]->suspension)
-            schedule_settle_files(schedule, &frame->start.cause_record, true);
+            schedule_settle_files(schedule, &frame->start.cause_record, true, true);
     __real_triggers_on_file(schedule, frame);
 }
 
