@@ -16,7 +16,8 @@ bool health_may_sleep(const struct labels *labels)
 // Returns the summary's state in the light of the success at `good_ms`, which its sender may not have seen.
 static enum health_state state_after(const struct health_summary *summary, int64_t good_ms)
 {
-    const bool is_of_run = summary->state == HEALTH_OVERDUE || summary->state == HEALTH_FAILED;
+    const bool is_of_run =
+        !summary->has_hung_run && (summary->state == HEALTH_OVERDUE || summary->state == HEALTH_FAILED);
     return is_of_run && good_ms > summary->good_ms && good_ms >= summary->since_ms ? HEALTH_UNKNOWN
                                                                                    : summary->state;
 }
@@ -31,6 +32,7 @@ bool health_merge(struct health_summary *into, const struct health_summary *from
         *into = *from;
     into->state = (uint8_t)MAX_OF(ours, theirs);
     into->good_ms = MAX_OF(into->good_ms, good_ms);
+    into->has_hung_run |= other.has_hung_run;
     if (!into->retry_ms)
         into->retry_ms = other.retry_ms;
     if (is_per_node && health_is_bad(into->state))

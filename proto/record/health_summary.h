@@ -29,6 +29,7 @@ struct health_summary {      // all times are wall times, or 0 if there is none
     uint8_t status;      // enum ledger_status of the latest failure
     uint8_t last_status; // enum ledger_status of the outcome to display
     bool is_outage;      // the only trouble is that a node was offline when the job was due
+    bool has_hung_run;   // the sender is executing an overdue run, which no later success makes up for
 };
 
 // Returns true if a job in this state needs attention.
@@ -36,8 +37,8 @@ bool health_is_bad(enum health_state state);
 // Returns true if a node with these labels is allowed to sleep.
 bool health_may_sleep(const struct labels *labels);
 // Merges another node's summary into `into`, which may be zeroed. The worse state wins, unless the other
-// summary knows of a later success. A success on one node says nothing about the others if the job runs on
-// every node. Returns true if the state was taken from `from`.
+// summary knows of a later success and no run hangs. A success on one node says nothing about the others if
+// the job runs on every node. Returns true if the state was taken from `from`.
 bool health_merge(struct health_summary *into, const struct health_summary *from, bool is_per_node);
 
 #endif

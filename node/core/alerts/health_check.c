@@ -152,6 +152,7 @@ static void check_runs(const struct schedule *schedule, const struct job *job,
         summary->state = HEALTH_OVERDUE;
         summary->since_ms = overdue.since_ms;
         summary->is_outage = reason_find(overdue.reason.packed, REASON_OVERDUE_NODE_OFFLINE) != NULL;
+        summary->has_hung_run = overdue.has_hung_run;
         ret->problem = overdue.reason;
     }
     if (summary->bad_ms <= summary->good_ms || summary->bad_ms < view->since_ms)

@@ -90,7 +90,8 @@ static void add(struct search *search, int64_t since_ms, const char *cause)
 {
     if (!search->found.since_ms || since_ms < search->found.since_ms)
         search->found =
-            (struct overdue){MAX_OF(since_ms, 1), reason_make(REASON_OVERDUE, since_ms / 1000 * 1000, cause)};
+            (struct overdue){.since_ms = MAX_OF(since_ms, 1),
+                             .reason = reason_make(REASON_OVERDUE, since_ms / 1000 * 1000, cause)};
 }
 
 // Returns the time from which a run that has not started is owed.
@@ -293,6 +294,7 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
         up_ms < MIN_OF(expect_ms ? expect_ms : UINT64_MAX, (uint64_t)OVERDUE_SETTLE_MS))
         return false;
     find_running(&search);
+    const bool has_hung_run = search.found.since_ms != 0;
     find_waiting(&search);
     if (view->since_ms != INT64_MAX && !search.found.since_ms) {
         find_skipped(&search);
@@ -302,6 +304,7 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
     }
     if (view->has_offline_tasks && job->spec.is_per_node && !search.found.since_ms)
         find_offline_task(&search);
+    search.found.has_hung_run = has_hung_run;
     if (search.found.since_ms)
         *ret = search.found;
     return search.found.since_ms != 0;

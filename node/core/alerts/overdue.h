@@ -40,6 +40,7 @@ struct overdue_view { // what this node knows about the job
 struct overdue {
     int64_t since_ms; // wall time at which the run could have started
     struct reason reason;
+    bool has_hung_run; // this or another overdue run is executing, or frozen, on this node
 };
 
 // Finds the oldest overdue run of a job that is not paused. Returns false if there is none.
