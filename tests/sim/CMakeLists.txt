@@ -52,6 +52,8 @@ katydid_test(sim.crossings_edited_retry NICE PROGRAM sim_seeds --crossings --see
 katydid_test(sim.crossings_local_join NICE PROGRAM sim_seeds --crossings --seed 1799200671 --count 1)
 # A task hangs on a node that is no replica, while later runs succeed.
 katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1799200689 --count 1)
+# The retry of a file run falls due during another run, with --busy skip.
+katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

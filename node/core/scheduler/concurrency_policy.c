@@ -88,7 +88,8 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
 }
 
 // Returns the concurrency policy that applies to this attempt. Catch-up runs are queued rather than skipped.
-// By default so are event-triggered runs, because no later due time would make up for them.
+// By default so are event-triggered runs, because no later due time would make up for them. Their retries
+// always are.
 static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
                                       const struct jobs_pending *pending)
 {
@@ -98,6 +99,7 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
     if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
+                 (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
                  runs_backfill_only(schedule, job) || is_catching_up(schedule, job, pending);
     bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key) &&
                     pending->cause != FRAME_SCHEDULED;
