@@ -70,6 +70,7 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
     size_t at;
     const bool is_known =
         sorted_find(SORTED(health->reports, health->report_count, by_subject), &report, &at);
+    assert(!is_known || health->reports);
     const struct health_summary *before = is_known ? &health->reports[at].message.summary : NULL;
     report.first_ms =
         before && before->bad_ms == summary->bad_ms ? health->reports[at].first_ms : report.received_ms;
