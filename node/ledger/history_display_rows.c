@@ -92,6 +92,11 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->result_holders = result->status > run->status ? holder : run->result_holders | holder;
     if (result->status == run->status && ledger_result_ended_ms(result, index) < run->ended_ms)
         return;
+    // A range has the usage of its first run only. A provisional copy of the same result has that of any run.
+    if (!index)
+        run->usage = result->usage;
+    else if (result->status != run->status || ledger_result_ended_ms(result, index) != run->ended_ms)
+        run->usage = (struct ledger_usage){0};
     run->executor = row->signer;
     run->started_ms = ledger_result_started_ms(result, index);
     run->ended_ms = ledger_result_ended_ms(result, index);
@@ -100,7 +105,6 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->signal = result->signal;
     run->output_bytes = result->output_bytes;
     run->log = result->log;
-    run->usage = index ? (struct ledger_usage){0} : result->usage;
     free(run->reason);
     run->reason = base_copy_text(result->reason);
 }

@@ -237,6 +237,32 @@ static void range_result_expands_to_one_row_per_due_time(void **state)
     history_deinit(&gather);
 }
 
+static void provisional_copy_and_range_give_the_same_usage_in_any_order(void **state)
+{
+    (void)state;
+    struct history gather = {0};
+    struct event_row rows[] = {range_of_anna(), range_of_anna()};
+    history_row(&gather, &rows[0], &anna);
+    history_sort(&gather);
+    struct ledger_result *copy = &rows[1].is.result;
+    copy->run = gather.items[0].runs[0].run;
+    copy->occurrence.due_ms = 14000;
+    copy->started_ms = 14004;
+    copy->ended_ms = 14084;
+    copy->count = 1;
+    copy->usage.cpu_ms = 7;
+    for (int order = 0; order < 2; order++) {
+        history_deinit(&gather);
+        gather = (struct history){0};
+        history_row(&gather, &rows[order], &anna);
+        history_row(&gather, &rows[!order], &anna);
+        history_sort(&gather);
+        assert_int_equal(gather.items[0].run_count, 1);
+        assert_int_equal(gather.items[0].runs[0].usage.cpu_ms, 7);
+    }
+    history_deinit(&gather);
+}
+
 static void duplicate_run_within_a_range_is_detected(void **state)
 {
     (void)state;
@@ -430,6 +456,7 @@ int main(void)
         cmocka_unit_test(reason_is_independent_of_row_order),
         cmocka_unit_test(other_jobs_do_not_split_a_range),
         cmocka_unit_test(range_result_expands_to_one_row_per_due_time),
+        cmocka_unit_test(provisional_copy_and_range_give_the_same_usage_in_any_order),
         cmocka_unit_test(duplicate_run_within_a_range_is_detected),
         cmocka_unit_test(every_repeat_but_a_retry_is_a_duplicate),
         cmocka_unit_test(copies_count_nodes_with_the_deciding_record),
