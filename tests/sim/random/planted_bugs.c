@@ -582,6 +582,8 @@ struct rollout __wrap_rollout_of(const struct attempt_table *known, const struct
     if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
         rollout.tasks.ok_count += rollout.tasks.failed_count;
         rollout.tasks.failed_count = rollout.fresh_count = 0;
+        if (run_task_has_failed(rollout.tasks.status))
+            rollout.tasks.status = LEDGER_OK;
     }
     return rollout;
 }
