@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum { ROW_COUNT_MAX = 300 }; // enough to see a running run behind a full queue
@@ -24,6 +25,8 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
                                                  reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
             due_ms = MAX_OF(due_ms, row->due_ms);
             runs.open_count += (!row->is_task && (is_open || row->is_retrying)) || is_idle_rollout;
+            runs.may_be_starting |= is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
+                                    reason_code(row->reason) == REASON_CLAIMED;
             if (is_open && row->started_ms && !row->task_count) {
                 runs.running_count++;
                 snprintf(runs.node, sizeof runs.node, "%s", row->node);
@@ -41,6 +44,9 @@ void active_runs_notice(const struct active_runs *runs, const char *job, enum ac
     const char *them = count == 1 ? "it" : "them";
     const struct print_text where = count == 1 ? print_format("on %s", runs->node)
                                                : print_format("%u times, such as on %s", count, runs->node);
+    if (!count && runs->may_be_starting && change != ACTIVE_RUNS_EDITED)
+        print_notice("a run of the removed job %s may have just started; `katydid cancel %s` stops it", name,
+                     name);
     if (!count)
         return;
     if (change == ACTIVE_RUNS_EDITED)
