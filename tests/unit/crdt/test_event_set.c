@@ -83,7 +83,8 @@ static void unknown_forged_and_long_lived_events_are_rejected(void **state)
     struct world *world = *state;
     struct envelope_signer stranger = support_signer(&world->trust.fleet, 99);
     assert_int_equal(add(world, &world->set, sign(&stranger, 1, 60000)), EVENT_SET_SIGNER_UNKNOWN);
-    assert_int_equal(add(world, &world->set, sign(&world->alice, 1, 25 * 3600000LL)), EVENT_SET_MALFORMED);
+    assert_int_equal(add(world, &world->set, sign(&world->alice, 1, LIMIT_EVENT_MS_MAX + 3600000)),
+                     EVENT_SET_MALFORMED);
     struct buffer forged = sign(&world->alice, 1, 60000);
     forged.data[30] ^= 1; // flip a bit of the signature
     assert_int_equal(add(world, &world->set, forged), EVENT_SET_FORGED);

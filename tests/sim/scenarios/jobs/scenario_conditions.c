@@ -126,7 +126,7 @@ static void pause_cancel_or_delete_drops_waiting_run(void **state)
         sim = begin(1, &backup, WAITS[i]);
         scenario_delete(sim->nodes[0], "backup");
         set_condition(sim, 0);
-        end_with(sim, LEDGER_SKIPPED);
+        end_with(sim, LEDGER_CANCELLED);
     }
 }
 
