@@ -418,11 +418,12 @@ void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
 }
 
 // Resends a START frame that the runner has refused for now. If an edit of the job has left the run without a
-// version to start under, records the run as skipped instead.
+// version to start under, records the run as skipped instead, or as cancelled after a deletion.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
     const char *reason = NULL;
-    if (!job || !job->row || job->incarnation != run->incarnation)
+    const bool is_deleted = !job || !job->row || job->incarnation != run->incarnation;
+    if (is_deleted)
         reason = REASON_CONST(DELETED_BEFORE_START);
     else if (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition))
         reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
@@ -441,7 +442,8 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
             launch_resend(schedule, run);
         return;
     }
-    struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
+    struct frame end = {
+        .kind = FRAME_ENDED, .status = is_deleted ? LEDGER_CANCELLED : LEDGER_SKIPPED, .exit_code = -1};
     reason_copy(end.reason, sizeof end.reason, reason);
     record_end(schedule, run, &end);
 }
