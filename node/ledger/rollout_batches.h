@@ -29,7 +29,7 @@ struct rollout rollout_of(const struct attempt_table *table, const struct defini
                           const struct attempts_row *parent);
 // Returns the attempt with which the rollout was last stopped, or NULL.
 const struct attempt *rollout_last_stop(const struct attempts_row *parent);
-// Returns true if the rollout has a result for now, and continues when offline nodes return.
+// Returns true if the rollout has an interim result, and continues when offline nodes return.
 bool rollout_awaits_nodes(const struct attempts_row *parent);
 // Returns true if the rollout waits for a resume or for offline nodes, and so does not keep the job busy.
 bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms);

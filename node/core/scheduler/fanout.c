@@ -368,7 +368,7 @@ static bool check_finished_nodes(struct fanout *fanout)
     return is_certain;
 }
 
-// Gives a rollout whose remaining nodes are all offline a result for now, and claims the attempt under which
+// Gives a rollout whose remaining nodes are all offline an interim result, and claims the attempt under which
 // it continues when they return.
 static void await_nodes(struct fanout *fanout)
 {

@@ -417,8 +417,8 @@ void run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
     finish_if_over(schedule, run);
 }
 
-// Resends a START frame that the runner has refused for now. If an edit of the job has left the run without a
-// version to start under, records the run as skipped instead, or as cancelled after a deletion.
+// Resends a START frame that the runner has refused temporarily. If an edit of the job has left the run
+// without a version to start under, records the run as skipped instead, or as cancelled after a deletion.
 static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
     const char *reason = NULL;

@@ -23,7 +23,8 @@ int64_t dropped_until_ms(const struct trigger_state *state);
 // Counts a cause that arose at wall time `at_ms`, unless it may have run on another node. Pass each cause
 // once, in ascending order, and none that dropped_until_ms() covered before the scan.
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
-// Each scan counts anew the causes that may still start a run, such as those that wait for the rate limit.
+// Reset and increment the count of events, member changes and upstream results that wait to start a run, for
+// example behind the rate limit. Each scan of a trigger resets the count and then adds them again.
 void dropped_clear_waiting(struct trigger_state *state);
 void dropped_add_waiting(struct trigger_state *state, int64_t at_ms);
 // Records the waiting causes and the unwritten drops. Call before an edit or deletion ends the job's
