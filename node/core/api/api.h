@@ -14,6 +14,7 @@
 
 struct answer;
 struct directory_node;
+struct due;
 struct event_row;
 struct event_log_entry;
 struct history;
@@ -127,10 +128,21 @@ void api_runs_done(struct api *api, struct answer *answer);
 // request's
 // *_done handler is then called again, with the result in `answer->last_run`.
 bool api_query_last_run(struct api *api, struct answer *answer, const struct job *job);
+// Stores the request's node filter in `answer`. If the name is unknown, closes the answer and returns false.
+bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request);
+
+// api_wait.c
 void api_wait(struct api *api, uint64_t client, const struct control_request *request);
 void api_wait_done(struct api *api, struct answer *answer);
 // Checks whether the manual run that a client is waiting for has finished
 void api_wait_poll(struct api *api, struct answer *answer);
+
+// api_run_rows.c
+// Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
+const struct due *api_find_trigger(const void *api, const struct history_item *due);
+// Returns true if the history entry passes the client's filters. For a run with several tasks, the duplicates
+// filter looks at the tasks, because only they execute commands.
+bool api_passes_filter(struct api *api, const struct answer *answer, const struct history_item *due);
 // Storage for the texts that a history row points to.
 struct api_row_texts {
     char trigger[TRIGGER_TEXT_SIZE];
@@ -140,8 +152,9 @@ struct api_row_texts {
 struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts);
 // Returns true if the run or one of its tasks passes the client's filters by node and by failure.
 bool api_run_is_selected(struct api *api, const struct answer *answer, const struct history_item *run);
-// Stores the request's node filter in `answer`. If the name is unknown, closes the answer and returns false.
-bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request);
+// Sends the row of `due`, which is `run` itself or one of its tasks.
+void api_reply_due(struct api *api, const struct answer *answer, const struct history_item *due,
+                   const struct history_item *run);
 // Sends the client one row for each task of a run that consists of several tasks. The history in `answer`
 // must be sorted.
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout);

@@ -1,23 +1,16 @@
+// api_runs.c - queries the fleet for run history.
 #include "node/core/api/api.h"
 
-#include "crdt/job_table.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/open_occurrences.h"
-#include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/run/local_runs.h"
-#include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
-#include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
@@ -33,300 +26,6 @@ enum {
     LAST_RUN_LIMIT = 2, // the newest run may still be in progress
 };
 
-// Adds the start time and current state to the runs that are still in progress, on this node or on peers. The
-// history on disk does not have this information yet.
-static void add_live(struct api *api, const struct answer *answer, struct history_item *due)
-{
-    for (size_t i = 0; i < due->run_count; i++) {
-        struct history_run *run = &due->runs[i];
-        for (size_t k = 0; k < answer->live_count && run->status == LEDGER_OPEN; k++)
-            if (run_id_equal(&answer->live[k].run, &run->run)) {
-                run->is_live = true;
-                run->started_ms = answer->live[k].started_ms;
-            }
-        run->is_cut_off = run->status == LEDGER_OPEN && due->run_count > 1 &&
-                          fleet_is_offline(api->fleet, &run->executor) &&
-                          fleet_generation(api->fleet, &run->executor) <= run->generation;
-        const struct run *live = runs_find(api->runs, &run->run);
-        if (!live || run->status != LEDGER_OPEN)
-            continue;
-        run->is_live = live->state == RUN_RUNNING;
-        run->started_ms = live->started_ms;
-        run->output_bytes = live->log.offset;
-    }
-}
-
-// Returns the job of this due time, or NULL if the job was deleted or its schedule has changed.
-static const struct job *find_job(const struct api *api, const struct history_item *due)
-{
-    const struct job *job = jobs_find(api->jobs, due->job);
-    return job && job->row && job->incarnation == due->incarnation &&
-                   job->spec.schedule_version == due->key.schedule_version
-               ? job
-               : NULL;
-}
-
-// Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
-static const struct due *find_trigger(const void *api, const struct history_item *due)
-{
-    const struct job *job = find_job(api, due);
-    return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
-}
-
-// For a history entry that covers several consecutive due times, returns the interval between them, or 0 if
-// they are not evenly spaced.
-static uint64_t step_ms(const struct api *api, const struct history_item *due)
-{
-    if (due->count <= 1 || !find_trigger(api, due))
-        return 0;
-    const struct job *job = find_job(api, due);
-    const struct definition_trigger *trigger = &jobs_definition(api->jobs, job)->triggers[due->key.trigger];
-    return trigger->kind == DEFINITION_EVERY ? trigger->period_ms : 0;
-}
-
-// Writes the trigger's description to `text`, or "" if the schedule has changed since.
-static void describe_trigger(const struct api *api, const struct history_item *due,
-                             char text[TRIGGER_TEXT_SIZE])
-{
-    const struct job *job = find_job(api, due);
-    const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    text[0] = 0;
-    if (definition && due->key.trigger < definition->trigger_count)
-        trigger_text_print(&definition->triggers[due->key.trigger], text);
-}
-
-static const char *open_reason(const struct api *api, const struct history_item *due,
-                               const struct history_run *run)
-{
-    const struct job *job = jobs_find(api->jobs, due->job);
-    if (run && run->is_live)
-        return REASON_CONST(RUNNING);
-    if (run && run->started_ms)
-        return REASON_CONST(FINISHING);
-    if (api_task_of(api, due).is_offline)
-        return REASON_CONST(TASK_NODE_OFFLINE);
-    if (job && job->open && job->open->warning &&
-        history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !schedule_is_waiting(job, &due->key))
-        return job->open->warning;
-    return REASON_CONST(CLAIMED);
-}
-
-// Returns the random delay (jitter) between the due time and the start. It is computed from the job's current
-// definition, because the history does not record which jitter setting applied at the time.
-static uint64_t jitter_ms(const struct api *api, const struct history_item *due)
-{
-    const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
-    return job ? (uint64_t)(start_time_first_ms(api->jobs, job, &due->key, due->key.due_ms) - due->key.due_ms)
-               : 0;
-}
-
-static bool is_total_limit(const char *reason)
-{
-    return reason_class(reason) == REASON_CLASS_TOTAL_LIMIT ||
-           reason_find(reason, REASON_FANOUT_TOTAL_LIMIT) ||
-           reason_code(reason) == REASON_LATE_BEYOND_TOTAL_LIMIT;
-}
-
-// Returns the reason to display if the job's total time limit stopped further retries, otherwise "". The
-// history row describes the last failed attempt, so it would not mention the limit otherwise.
-static const char *limit_reason(const struct history_item *due)
-{
-    for (size_t i = 0; i < due->run_count; i++)
-        if (is_total_limit(due->runs[i].reason))
-            return due->runs[i].reason;
-    return is_total_limit(due->reason) ? due->reason : "";
-}
-
-// Returns true if a rolling run, which proceeds through the nodes in batches, has assigned a task since an
-// operator resumed it or since it began to wait for offline nodes. A later task alone proves nothing, because
-// its claim may come from the other side of a partition or from a clock that was ahead. Other kinds of runs
-// are never resumed.
-static bool was_resumed(const struct api *api, const struct history_item *fanout,
-                        const struct history_run *run)
-{
-    const struct job *job = jobs_find(api->jobs, fanout->job);
-    if (!job || job->spec.fanout_kind != SPREAD_ROLLING || fanout->skip != LEDGER_OPEN ||
-        run->status == LEDGER_OK || !history_has_open_attempt(fanout) ||
-        (jobs_resumed_ms(job) <= run->ended_ms && reason_code(run->reason) != REASON_ROLLOUT_AWAITS_NODES))
-        return false;
-    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
-        if (task->run_count && task->runs[task->run_count - 1].claimed_ms > run->ended_ms)
-            return true;
-    return false;
-}
-
-// Completes the history row of a run that consists of several tasks. The row shows no node, the start time of
-// the earliest task and the total output size of all tasks.
-static void fill_fanout_row(const struct api *api, const struct history_item *fanout,
-                            const struct history_run *run, struct control_run *row, struct reason *reason)
-{
-    const struct run_outcome outcome = api_outcome_of(api, fanout);
-    row->task_count = outcome.count;
-    row->ok_count = outcome.ok_count;
-    row->failed_count = outcome.failed_count;
-    row->offline_count = outcome.offline_count;
-    row->node = "";
-    row->exit_code = -1;
-    row->started_ms = 0;
-    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
-        for (const struct history_run *attempt = task->runs; attempt < task->runs + task->run_count;
-             attempt++) {
-            if (attempt->started_ms && (!row->started_ms || attempt->started_ms < row->started_ms))
-                row->started_ms = attempt->started_ms;
-            row->output_bytes += attempt->output_bytes;
-            if (!run && outcome.status != LEDGER_OPEN)
-                row->ended_ms = MAX_OF(row->ended_ms, attempt->ended_ms);
-        }
-    if (!run) { // the job runs on every node, and no owner has recorded an outcome
-        *reason = run_outcome_explain(&outcome, "nodes");
-        row->status = outcome.status;
-        row->reason = reason->packed;
-        row->owner = "";
-        return;
-    }
-    if (row->status != LEDGER_OPEN && !was_resumed(api, fanout, run))
-        return;
-    row->status = LEDGER_OPEN;
-    row->ended_ms = 0;
-    row->reason = REASON_CONST(IN_PROGRESS);
-}
-
-// Completes the row of a due time that has no attempt.
-static void fill_unrun_row(const struct api *api, const struct history_item *due, struct control_run *row,
-                           struct reason *reason)
-{
-    row->owner = fleet_node_name(api->fleet, due->is_derived ? &due->key.target : &due->skipped_by);
-    if (due->task_count) {
-        fill_fanout_row(api, due, NULL, row, reason);
-    } else if (due->is_derived) {
-        const struct run_task task = api_task_of(api, due);
-        row->status = task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, due) ? LEDGER_MISSED
-                                                                                            : task.status;
-        row->reason = task.is_offline ? REASON_CONST(TASK_NODE_OFFLINE) : REASON_CONST(TASK_NOT_STARTED);
-    }
-}
-
-struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts)
-{
-    describe_trigger(api, due, texts->trigger);
-    const struct history_run *run = history_deciding_run(due);
-    struct control_run row = {.job = due->job,
-                              .due_ms = history_time_ms(due),
-                              .jitter_ms = jitter_ms(api, due),
-                              .last_due_ms = due->count > 1 ? due->last_due_ms : history_time_ms(due),
-                              .count = due->count,
-                              .step_ms = step_ms(api, due),
-                              .status = history_status(due),
-                              .trigger = due->key.trigger,
-                              .trigger_text = texts->trigger,
-                              .cause = due->key.cause,
-                              .target = due->key.target,
-                              .root = ledger_root_of(&due->root, due->key.due_ms),
-                              .is_task = due->is_task,
-                              .task_number = spread_task_of(&due->key.target).number,
-                              .task_text = "",
-                              .owner = "",
-                              .node = "",
-                              .reason = due->reason ? due->reason : "",
-                              .exit_code = -1,
-                              .duplicate_count = due->task_count ? 0 : (uint32_t)history_duplicate_count(due),
-                              .copies = history_copy_count(due)};
-    if (!run) {
-        fill_unrun_row(api, due, &row, &texts->reason);
-        return row;
-    }
-    row.has_run = true;
-    row.run = run->run;
-    row.attempt = run->attempt;
-    row.owner = fleet_node_name(api->fleet, &run->owner);
-    row.node = fleet_node_name(api->fleet, &run->executor);
-    row.claimed_ms = run->claimed_ms;
-    row.started_ms = run->started_ms;
-    row.ended_ms = run->ended_ms;
-    row.exit_code = run->exit_code;
-    row.signal = run->signal;
-    row.output_bytes = run->output_bytes;
-    row.usage = run->usage;
-    const struct run_task task = api_task_of(api, due);
-    row.is_retrying = task.is_retrying && !due->task_count;
-    if (row.status == LEDGER_OPEN && task.status == LEDGER_LOST) {
-        row.status = LEDGER_LOST;
-        row.reason = REASON_CONST(EXECUTOR_EXPELLED);
-    } else if (row.status == LEDGER_OPEN)
-        row.reason = open_reason(api, due, run);
-    else if (run->reason && run->status >= due->skip)
-        row.reason = run->reason;
-    if (row.status == LEDGER_FAILED && !row.reason[0])
-        row.reason = limit_reason(due);
-    if (due->task_count)
-        fill_fanout_row(api, due, run, &row, &texts->reason);
-    return row;
-}
-
-static void reply_row(struct api *api, const struct answer *answer, const struct control_run *row)
-{
-    struct control_reply reply = {.kind = CONTROL_REPLY_RUN, .is.run = *row};
-    answer_reply(api->answers, answer->client, &reply);
-}
-
-enum { TASK_TEXT_SIZE = NAME_SIZE + 16 };
-
-static void name_task(const struct api *api, const struct history_item *due, char text[TASK_TEXT_SIZE])
-{
-    const struct spread_task place = spread_task_of(&due->key.target);
-    const struct job *job = jobs_find(api->jobs, due->job);
-    const struct definition *definition = job && place.number ? jobs_definition(api->jobs, job) : NULL;
-    text[0] = 0;
-    if (place.number)
-        snprintf(text, TASK_TEXT_SIZE, "%s %u/%u",
-                 definition && definition->fanout.kind == SPREAD_SHARDS ? "shard" : "part", place.number,
-                 place.count);
-    else if (due->is_task)
-        snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
-}
-
-static void reply_due(struct api *api, const struct answer *answer, const struct history_item *due,
-                      const struct history_item *run)
-{
-    struct api_row_texts texts;
-    char task[TASK_TEXT_SIZE];
-    struct control_run row = api_run_row(api, due, &texts);
-    name_task(api, due, task);
-    row.task_text = task;
-    row.is_per_node = run->is_derived;
-    reply_row(api, answer, &row);
-}
-
-// Returns true if the row was assigned to the node of this name, in any attempt.
-static bool is_on_node(const struct api *api, const struct history_item *row, const char *name)
-{
-    bool is_there = strcmp(fleet_node_name(api->fleet, &row->key.target), name) == 0;
-    for (const struct history_run *run = row->runs; run && run < row->runs + row->run_count; run++)
-        is_there |= (run == history_deciding_run(row) || history_may_have_executed(row, run)) &&
-                    strcmp(fleet_node_name(api->fleet, &run->executor), name) == 0;
-    return is_there;
-}
-
-static bool is_task_selected(const struct api *api, const struct answer *answer,
-                             const struct history_item *task)
-{
-    return (!answer->failed || history_status(task) != LEDGER_OK) &&
-           (!answer->node[0] || is_on_node(api, task, answer->node));
-}
-
-bool api_run_is_selected(struct api *api, const struct answer *answer, const struct history_item *run)
-{
-    struct api_row_texts texts;
-    bool is_there = !answer->node[0] || (!run->task_count && is_on_node(api, run, answer->node));
-    for (const struct history_item *task = run + 1; !is_there && task <= run + run->task_count; task++)
-        is_there = is_task_selected(api, answer, task);
-    if (!is_there || !answer->failed)
-        return is_there;
-    const struct control_run row = api_run_row(api, run, &texts);
-    return ledger_status_is(row.status, LEDGER_IS_UNSUCCESSFUL) ||
-           (run->is_derived && (row.failed_count || row.offline_count));
-}
-
 bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request)
 {
     struct node_id id;
@@ -339,65 +38,6 @@ bool api_select_node(struct api *api, struct answer *answer, const struct contro
     }
     snprintf(answer->node, sizeof answer->node, "%s", fleet_node_name(api->fleet, &id));
     return true;
-}
-
-struct named_task {
-    const char *node;
-    const struct history_item *row;
-};
-
-static int by_node(const void *a, const void *b)
-{
-    const struct named_task *left = a, *right = b;
-    int order = strcmp(left->node, right->node);
-    return order ? order : (left->row > right->row) - (left->row < right->row);
-}
-
-void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout)
-{
-    AUTO_FREE struct named_task *tasks = base_alloc(fanout->task_count + 1, sizeof *tasks);
-    size_t count = 0;
-    for (const struct history_item *task = fanout + 1; task <= fanout + fanout->task_count; task++)
-        if (is_task_selected(api, answer, task))
-            tasks[count++] = (struct named_task){fleet_node_name(api->fleet, &task->key.target), task};
-    if (fanout->is_derived) // the tasks of a run on every node have no order of their own
-        qsort(tasks, count, sizeof *tasks, by_node);
-    for (size_t i = 0; i < count; i++)
-        reply_due(api, answer, tasks[i].row, fanout);
-}
-
-// Sends every attempt of a due time that ran more than once. Later attempts are marked as duplicates of the
-// first.
-static void reply_duplicates(struct api *api, const struct answer *answer, const struct history_item *due)
-{
-    const struct history_run *first = NULL;
-    assert(due->runs || !due->run_count);
-    for (size_t i = 0; i < due->run_count; i++) {
-        const struct history_run *run = &due->runs[i];
-        if (!history_may_have_executed(due, run))
-            continue;
-        struct history_item single = *due;
-        single.runs = &due->runs[i];
-        single.run_count = 1;
-        single.skip = LEDGER_OPEN;
-        struct api_row_texts texts;
-        char task[TASK_TEXT_SIZE];
-        struct control_run row = api_run_row(api, &single, &texts);
-        name_task(api, due, task);
-        row.task_text = task;
-        const struct reason died = reason_make(REASON_EXECUTOR_DIED, row.node);
-        if (row.status == LEDGER_OPEN && !run->is_live) {
-            row.status = LEDGER_LOST;
-            row.reason = died.packed;
-        }
-        row.is_task = false; // list the task as a run of its own, because its parent run is not sent
-        row.is_duplicate = first != NULL;
-        if (first)
-            row.duplicate_of = first->run;
-        else
-            first = run;
-        reply_row(api, answer, &row);
-    }
 }
 
 void api_runs(struct api *api, uint64_t client, const struct control_request *request)
@@ -428,60 +68,6 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
         query.limit = MAX_OF(query.limit, (uint32_t)DUPLICATE_SEARCH_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
-}
-
-// Returns false if a history entry contradicts its job: it is for one specific node although the job runs
-// once per fleet, or the reverse. Only a malicious node writes such entries. They never get a result
-// (ingest/ledger_apply.c), and would be displayed as a run with several tasks.
-static bool is_plausible(const void *api, const struct history_item *due)
-{
-    const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
-    bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
-    return !job || due->is_derived || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
-}
-
-void api_split_history(const struct api *api, struct answer *answer)
-{
-    history_keep(&answer->history, is_plausible, api);
-    history_split(&answer->history, find_trigger, api);
-}
-
-void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms)
-{
-    history_keep(history, is_plausible, api);
-    history_split(history, find_trigger, api);
-    history_clip(history, find_trigger, api, after_ms, until_ms);
-}
-
-void api_sort_history(struct api *api, const struct answer *answer, struct history *history)
-{
-    for (size_t i = 0; i < history->count; i++)
-        add_live(api, answer, &history->items[i]);
-    api_group_history(api, answer, history, NULL);
-}
-
-// Returns true if the history entry passes the client's filters. For a run with several tasks, the duplicates
-// filter looks at the tasks, because only they execute commands.
-static bool passes_filter(struct api *api, const struct answer *answer, const struct history_item *due)
-{
-    if (history_time_ms(due) > api->self->wall_ms)
-        return false;
-    if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
-        return false;
-    return api_run_is_selected(api, answer, due);
-}
-
-bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due)
-{
-    if (!passes_filter(api, answer, due))
-        return false;
-    if (answer->duplicates) {
-        reply_duplicates(api, answer, due);
-    } else {
-        reply_due(api, answer, due, due);
-        api_reply_tasks(api, answer, due);
-    }
-    return true;
 }
 
 // Adds the newest runs of the next job that has an offline node to a search for failures. Returns false if
@@ -536,7 +122,7 @@ static void finish_last_run(struct api *api, struct answer *lookup)
     struct answer_last_run *last = &lookup->parent->last_run;
     for (size_t i = 0, seen = 0; i < lookup->history.count && seen < lookup->limit; i++) {
         struct api_row_texts texts;
-        if (!passes_filter(api, lookup, &lookup->history.items[i]))
+        if (!api_passes_filter(api, lookup, &lookup->history.items[i]))
             continue;
         const struct control_run row = api_run_row(api, &lookup->history.items[i], &texts);
         seen++;
@@ -565,7 +151,7 @@ void api_runs_done(struct api *api, struct answer *answer)
     api_split_history(api, answer);
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])
-        history_merge(&answer->history, find_trigger, api);
+        history_merge(&answer->history, api_find_trigger, api);
     if (!answer->run_prefix[0])
         api_add_open_rows(api, answer);
     history_sort(&answer->history);
@@ -581,73 +167,4 @@ void api_runs_done(struct api *api, struct answer *answer)
             : sent == answer->limit && history_time_ms(&answer->history.items[at - 1]) > deleted_ms)
         answer->reaches_end = false;
     answer_finish(api->answers, answer, 0);
-}
-
-void api_wait(struct api *api, uint64_t client, const struct control_request *request)
-{
-    struct hash cause;
-    if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
-        answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
-        return;
-    }
-    struct answer *answer = answer_new(api->answers, client, request);
-    answer->cause = cause;
-    api_wait_poll(api, answer);
-}
-
-enum {
-    ANSWER_WAIT_POLL_MS = 500,
-    // How long to keep waiting for news of a manual run after its request has expired
-    ANSWER_WAIT_LONGEST_MS = 15000,
-};
-
-// Returns true if the request for a manual run has expired before any node recorded that it would run or skip
-// it.
-static bool has_expired(const struct api *api, const struct answer *answer, const struct history_item *due)
-{
-    const struct table_run_request *row =
-        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
-    return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
-}
-
-// Returns true if the run has its outcome, with no retry to come. Offline nodes are not waited for. A rolling
-// run that has stopped counts as ended, because only an operator can resume it. A task of a fan-out run
-// decides nothing until the record of that run has arrived.
-static bool has_ended(struct api *api, const struct history_item *run)
-{
-    struct api_row_texts texts;
-    if (run->task_count)
-        return api_run_row(api, run, &texts).status != LEDGER_OPEN;
-    return !jobs_is_task(jobs_find(api->jobs, run->job), &run->key.target) &&
-           api_outcome_of(api, run).status != LEDGER_OPEN;
-}
-
-// Replies if the requested run has ended; otherwise schedules another poll.
-void api_wait_done(struct api *api, struct answer *answer)
-{
-    struct api_row_texts texts;
-    api_group_history(api, answer, &answer->history, NULL);
-    const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
-    if (has_expired(api, answer, dues)) {
-        answer_close(api->answers, answer, 1,
-                     "no node started the run before the request expired; `katydid members` shows which "
-                     "nodes are offline");
-        return;
-    }
-    if (!dues || !has_ended(api, dues)) {
-        answer->stage = ANSWER_WAITING;
-        answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
-        history_deinit(&answer->history);
-        return;
-    }
-    reply_due(api, answer, dues, dues);
-    api_reply_tasks(api, answer, dues);
-    answer_close(api->answers, answer, api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
-}
-
-void api_wait_poll(struct api *api, struct answer *answer)
-{
-    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = answer->cause, .limit = 1};
-    answer->stage = ANSWER_GATHERING;
-    peer_query_fleet(api->ingest, answer, &query);
 }

@@ -1,0 +1,79 @@
+// api_wait.c - waits for a manual run to end, for `katydid run --wait`.
+#include "node/core/api/api.h"
+
+#include "crdt/job_table.h"
+#include "node/core/effect.h"
+#include "node/core/job/jobs.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+#include "node/ledger/history_display_rows.h"
+
+void api_wait(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct hash cause;
+    if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
+        answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
+        return;
+    }
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->cause = cause;
+    api_wait_poll(api, answer);
+}
+
+enum {
+    ANSWER_WAIT_POLL_MS = 500,
+    // How long to keep waiting for news of a manual run after its request has expired
+    ANSWER_WAIT_LONGEST_MS = 15000,
+};
+
+// Returns true if the request for a manual run has expired before any node recorded that it would run or skip
+// it.
+static bool has_expired(const struct api *api, const struct answer *answer, const struct history_item *due)
+{
+    const struct table_run_request *row =
+        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
+    return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
+}
+
+// Returns true if the run has its outcome, with no retry to come. Offline nodes are not waited for. A rolling
+// run that has stopped counts as ended, because only an operator can resume it. A task of a fan-out run
+// decides nothing until the record of that run has arrived.
+static bool has_ended(struct api *api, const struct history_item *run)
+{
+    struct api_row_texts texts;
+    if (run->task_count)
+        return api_run_row(api, run, &texts).status != LEDGER_OPEN;
+    return !jobs_is_task(jobs_find(api->jobs, run->job), &run->key.target) &&
+           api_outcome_of(api, run).status != LEDGER_OPEN;
+}
+
+// Replies if the requested run has ended; otherwise schedules another poll.
+void api_wait_done(struct api *api, struct answer *answer)
+{
+    struct api_row_texts texts;
+    api_group_history(api, answer, &answer->history, NULL);
+    const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
+    if (has_expired(api, answer, dues)) {
+        answer_close(api->answers, answer, 1,
+                     "no node started the run before the request expired; `katydid members` shows which "
+                     "nodes are offline");
+        return;
+    }
+    if (!dues || !has_ended(api, dues)) {
+        answer->stage = ANSWER_WAITING;
+        answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
+        history_deinit(&answer->history);
+        return;
+    }
+    api_reply_due(api, answer, dues, dues);
+    api_reply_tasks(api, answer, dues);
+    answer_close(api->answers, answer, api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
+}
+
+void api_wait_poll(struct api *api, struct answer *answer)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = answer->cause, .limit = 1};
+    answer->stage = ANSWER_GATHERING;
+    peer_query_fleet(api->ingest, answer, &query);
+}
