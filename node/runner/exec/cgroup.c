@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -87,11 +88,14 @@ void cgroup_kill(const struct cgroup *cgroup)
         return;
     // Linux before 5.14 has no cgroup.kill. Freeze the cgroup to prevent forks, then kill each process.
     (void)cgroup_write(cgroup, "cgroup.freeze", "1");
-    char *text = load(cgroup->path, "cgroup.procs"), *rest;
-    for (const char *word = strtok_r(text, "\n", &rest); word; word = strtok_r(NULL, "\n", &rest))
-        if (atoi(word) > 1)
-            kill(atoi(word), SIGKILL);
-    free(text);
+    int fd = open(join_path(cgroup->path, "cgroup.procs").path, O_RDONLY | O_CLOEXEC);
+    pid_t pid = 0;
+    for (char digit; fd >= 0 && read(fd, &digit, 1) == 1;) {
+        if (digit == '\n' && pid > 1)
+            kill(pid, SIGKILL);
+        pid = digit == '\n' ? 0 : pid * 10 + (digit - '0');
+    }
+    file_close_fd(&fd);
 }
 
 // --- removing ----------------------------------------------------------------
@@ -108,19 +112,29 @@ static bool remove_one(const struct cgroup *cgroup)
     return remove_below(cgroup->path, "") && rmdir(cgroup->path) == 0;
 }
 
+// Removes the child cgroups whose names start with `prefix`. Returns false if any remains. Uses getdents64(2)
+// because opendir allocates (see cgroup_abandon).
 static bool remove_below(const char *path, const char *prefix)
 {
+    struct entry {
+        uint64_t inode, offset;
+        uint16_t size;
+        uint8_t type;
+        char name[];
+    };
+    _Alignas(struct entry) char memory[1024] = {0};
     bool is_clear = true;
-    DIR *folder = opendir(path);
-    const struct dirent *entry;
-    while (folder && (entry = readdir(folder))) {
-        if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || !text_starts_with(entry->d_name, prefix))
-            continue;
-        const struct cgroup cgroup = join_path(path, entry->d_name);
-        is_clear &= remove_one(&cgroup);
-    }
-    if (folder)
-        closedir(folder);
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    for (long size; folder >= 0 && (size = syscall(SYS_getdents64, folder, memory, sizeof memory)) > 0;)
+        for (long at = 0; at < size;) {
+            const struct entry *entry = (const void *)(memory + at);
+            at += entry->size;
+            if (entry->type != DT_DIR || entry->name[0] == '.' || !text_starts_with(entry->name, prefix))
+                continue;
+            const struct cgroup cgroup = join_path(path, entry->name);
+            is_clear &= remove_one(&cgroup);
+        }
+    file_close_fd(&folder);
     return is_clear;
 }
 

@@ -35,7 +35,7 @@ void cgroup_open(struct cgroup_tree *tree, int directory);
 // Kills the remaining runs and restores the cgroup setup that the agent started with.
 void cgroup_close(struct cgroup_tree *tree);
 // Like cgroup_close, but does not move the calling process. Used by the cleanup process after the runner has
-// died.
+// died, so it must not allocate memory.
 void cgroup_abandon(const struct cgroup_tree *tree);
 
 // Creates a cgroup and returns its number, or 0 on failure.

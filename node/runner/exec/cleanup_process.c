@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 
 // Large enough for 65,536 messages, because the runner does not wait when the pipe is full
 enum { PIPE_SIZE = 1024 * 1024 };
+enum { LIST_GROWTH_COUNT = 4096 };
 
 struct report {
     uint64_t start_ticks;
@@ -18,16 +20,35 @@ struct report {
     int32_t is_stopped;
 };
 
+// Makes room for one more process, using mmap instead of malloc. Returns false if there is no memory.
+static bool make_room(struct descendants_list *list)
+{
+    if (list->count < list->capacity)
+        return true;
+    const size_t old_size = list->capacity * sizeof *list->items;
+    const size_t size = old_size + LIST_GROWTH_COUNT * sizeof *list->items;
+    void *items = old_size ? mremap(list->items, old_size, size, MREMAP_MAYMOVE)
+                           : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (items == MAP_FAILED)
+        return false;
+    list->items = items;
+    list->capacity += LIST_GROWTH_COUNT;
+    return true;
+}
+
 static void apply_report(struct descendants_list *stopped, const struct report *report)
 {
     for (size_t i = stopped->count; i-- > 0;)
         if (stopped->items[i].pid == report->pid)
             stopped->items[i] = stopped->items[--stopped->count];
-    if (report->is_stopped)
-        *APPEND(stopped->items, stopped->count, stopped->capacity) =
+    if (report->is_stopped && make_room(stopped))
+        stopped->items[stopped->count++] =
             (struct descendants_process){.pid = report->pid, .start_ticks = report->start_ticks};
 }
 
+// Runs in a fork of the multithreaded runner, so it must not allocate: another thread may have held a lock of
+// the allocator at the fork, and not every allocator releases its locks in the child (AddressSanitizer's in
+// GCC 12 does not).
 static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
 {
     struct descendants_list stopped = {0};
@@ -75,7 +96,7 @@ void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid)
     *cleanup = (struct cleanup_process){0};
 }
 
-void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
+void cleanup_process_close(struct cleanup_process *cleanup)
 {
     pid_t pid = cleanup->pid;
     if (!pid)
@@ -84,21 +105,14 @@ void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
     cleanup_process_ended(cleanup, pid);
-    cleanup_process_open(cleanup, tree);
 }
 
-void cleanup_process_close(struct cleanup_process *cleanup)
+void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
 {
-    pid_t pid = cleanup->pid;
-    if (!pid)
+    if (!cleanup->pid)
         return;
-    // Trigger the cleanup with a one-byte message. EOF might never arrive, because a child that hangs before
-    // exec may still hold the pipe open.
-    (void)!write(cleanup->pipe, "", 1);
-    cleanup_process_ended(cleanup, pid);
-    kill(pid, SIGCONT);
-    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    cleanup_process_close(cleanup);
+    cleanup_process_open(cleanup, tree);
 }
 
 void cleanup_process_track(const struct cleanup_process *cleanup, const struct descendants_process *process,

@@ -20,7 +20,8 @@ void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_t
 // After the runner has been upgraded in place, replaces the old executable's cleanup process with a new one.
 // The old one exits without killing any processes.
 void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree);
-// Tells the cleanup process to kill the remaining processes of runs, and waits for it to finish.
+// Kills and reaps the cleanup process without letting it clean up. A runner that stops in order does that
+// work itself, so that its exit never depends on another process making progress.
 void cleanup_process_close(struct cleanup_process *cleanup);
 // Call for every reaped child, to detect that the cleanup process has exited.
 void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid);

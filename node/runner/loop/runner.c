@@ -20,6 +20,7 @@
 #include "node/runner/exec/process_descendants.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
+#include "node/runner/loop/stop_watchdog.h"
 #include "node/runner/trust/fleet_pin.h"
 #include "proto/reason/reason.h"
 
@@ -159,6 +160,9 @@ static int open_all(struct runner *runner)
     runner->signals = open_signals();
     if (runner->signals < 0)
         return fail("signalfd", strerror(errno));
+    int r = stop_watchdog_open(RUNNER_EXIT_S);
+    if (r != 0)
+        return fail("cannot start the stop watchdog", strerror(-r));
     runner->spawn_pool = spawn_pool_open();
     if (!runner->spawn_pool)
         return fail("cannot create spawn threads", strerror(errno));
@@ -167,7 +171,7 @@ static int open_all(struct runner *runner)
         return fail("eventfd", strerror(errno));
     runner->preflight.child = &runner->child;
     runner->preflight.spawn_pool = runner->spawn_pool;
-    int r = descendants_adopt();
+    r = descendants_adopt();
     if (r != 0)
         return fail("child subreaper", strerror(-r));
     status = open_state(runner);
@@ -207,6 +211,7 @@ static void init(struct runner *runner, const struct runner_options *options)
 
 static void close_all(struct runner *runner)
 {
+    stop_watchdog_step("closing its sockets and stopping its threads");
     link_deinit(&runner->child.link);
     hot_upgrade_close(&runner->upgrade);
     if (runner->control >= 0) {
@@ -221,7 +226,9 @@ static void close_all(struct runner *runner)
     free(runner->durable.held);
     resolver_close(runner->resolver);
     free(runner->child_args);
+    stop_watchdog_step("removing its cgroups and its cleanup process");
     processes_deinit(&runner->processes);
+    stop_watchdog_step("stopping its file watchers and closing its files");
     watchers_deinit(&runner->watchers);
     journal_close(&runner->journal);
     rate_limit_deinit(&runner->rate_limit);
@@ -232,6 +239,7 @@ static void close_all(struct runner *runner)
     policy_deinit(&runner->policies[1]);
     free(runner->answers);
     agent_dir_close(&runner->dir);
+    stop_watchdog_step("running exit handlers");
 }
 
 // --- running -----------------------------------------------------------------
@@ -273,6 +281,7 @@ static void stop(struct runner *runner)
         process_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
                     runner->processes.live_count == 1 ? " is" : "s are");
     runner->is_stopping = true;
+    stop_watchdog_step("stopping its runs and its network process");
     runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
     reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
     process_log_notify("STOPPING=1");
@@ -538,15 +547,31 @@ static bool has_stopped(const struct runner *runner)
            runner->child.state == CHILD_DOWN;
 }
 
+// Logs the processes that have outlasted SIGKILL, usually because they are blocked on a file system.
+static void log_survivors(const struct runner *runner)
+{
+    const size_t count = runner->processes.live_count;
+    if (count)
+        process_log(EFFECT_WARNING, "stopping: no longer waiting for %zu killed run%s to exit", count,
+                    count == 1 ? "" : "s");
+    if (runner->child.state != CHILD_DOWN)
+        process_log(EFFECT_WARNING, "stopping: no longer waiting for the killed network process %ld to exit",
+                    (long)runner->child.pid);
+}
+
 // Kills all runs and the network process, after the stop timeout or a second stop signal.
 static void force_stop(struct runner *runner)
 {
+    const size_t count = runner->processes.live_count;
+    if (count)
+        process_log(EFFECT_WARNING, "stopping: killing %zu run%s", count, count == 1 ? "" : "s");
     stop_runs(runner, FRAME_KILL);
     child_kill(&runner->child, "did not stop in time");
     uint64_t until_ms = clock_now_ms() + RUNNER_BEAT_MS;
     runner->stop_at_ms = until_ms;
     while (!has_stopped(runner) && clock_now_ms() < until_ms)
         poll_once(runner);
+    log_survivors(runner);
 }
 
 static void run(struct runner *runner)
@@ -558,6 +583,7 @@ static void run(struct runner *runner)
         poll_once(runner);
     if (!has_stopped(runner))
         force_stop(runner);
+    stop_watchdog_step("syncing its journal to disk");
     int r = journal_sync(&runner->journal, clock_wall_ms());
     if (r != 0)
         runner_journal_failed(runner, r);

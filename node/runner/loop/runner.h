@@ -21,6 +21,7 @@
 enum {
     RUNNER_STOP_GRACE_MS = 8000,
     RUNNER_STOP_MS = 14000,
+    RUNNER_EXIT_S = 30, // limit of a stop that is blocked in a system call (stop_watchdog.h)
     RUNNER_IDLE_MS = 300000,
     RUNNER_NO_AGENT = 3, // exit status if no node is set up in the directory
 };
@@ -38,7 +39,8 @@ struct runner_options {
     struct resolver_config addresses; // host names to resolve; the network process gets numeric addresses
 };
 
-// Runs the agent until it is stopped. Returns the exit status; errors are logged to standard error.
+// Runs the agent until it is stopped. Returns the exit status; errors are logged to standard error. The
+// caller must then exit, or the stop watchdog ends the process.
 int runner_main(const struct runner_options *options);
 
 #endif

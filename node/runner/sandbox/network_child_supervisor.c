@@ -66,8 +66,7 @@ void child_kill(struct child *child, const char *why)
 {
     if (!child_is_connected(child))
         return;
-    if (!child->is_stopping)
-        process_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
+    process_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
     set_state(child, CHILD_ENDING);
     child->kill_at_ms = UINT64_MAX;
     // Kill the child before closing the socket, or it would see the socket close and exit normally.
@@ -149,18 +148,6 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
 }
 
-// Disables LeakSanitizer, which needs fork and ptrace; the sandbox forbids both. Unit tests check for leaks
-// instead.
-static void set_sanitizer_options(void)
-{
-#ifdef HAS_ADDRESS_SANITIZER
-    char options[1024];
-    const char *given = getenv("ASAN_OPTIONS");
-    snprintf(options, sizeof options, "%s%sdetect_leaks=0:symbolize=0", given ? given : "", given ? ":" : "");
-    setenv("ASAN_OPTIONS", options, 1);
-#endif
-}
-
 static bool place_descriptors(const int fds[3])
 {
     int high[3];
@@ -199,8 +186,7 @@ static bool is_passed_on(const char *variable)
 #endif
         "LD_",
         "MALLOC_",
-        "ASAN_OPTIONS=",
-        // LD_*, MALLOC_* and the *SAN_OPTIONS are read by the loader, malloc and the sanitizers.
+        // LD_*, MALLOC_* and UBSAN_OPTIONS are read by the loader, malloc and the sanitizer.
         "UBSAN_OPTIONS=",
     };
     for (size_t i = 0; i < COUNT_OF(PREFIXES); i++)
@@ -217,41 +203,67 @@ static bool names_file(const char *variable)
     return equals && equals[1] == '/' && access(equals + 1, R_OK) == 0;
 }
 
+// Arguments and environment of the network process. They are allocated before the fork, because another
+// thread may hold a lock of the allocator at that moment, which would deadlock the child.
+struct launch {
+    const char **argv;  // owned
+    char **environment; // owned; has space for all of the runner's variables and for `sanitizer_options`
+    char sanitizer_options[1024];
+};
+
+static void launch_init(struct launch *launch, const struct child *child)
+{
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    *launch = (struct launch){.argv = base_alloc(child->argument_count + 3, sizeof *launch->argv),
+                              .environment = base_alloc(count + 2, sizeof *launch->environment)};
+    launch->argv[0] = "katydid";
+    launch->argv[1] = CHILD_ARGUMENT;
+    for (size_t i = 0; i < child->argument_count; i++)
+        launch->argv[2 + i] = child->arguments[i];
+#ifdef HAS_ADDRESS_SANITIZER
+    // Disable LeakSanitizer, which needs fork and ptrace; the sandbox forbids both. Unit tests check for
+    // leaks.
+    const char *given = getenv("ASAN_OPTIONS");
+    snprintf(launch->sanitizer_options, sizeof launch->sanitizer_options,
+             "ASAN_OPTIONS=%s%sdetect_leaks=0:symbolize=0", given ? given : "", given ? ":" : "");
+#endif
+}
+
+static void launch_deinit(struct launch *launch)
+{
+    free(launch->argv);
+    free(launch->environment);
+}
+
 // Builds the child's environment from an allowlist, because the agent's environment may contain secrets such
 // as a passphrase.
-static char **choose_environment(void)
+static char **choose_environment(struct launch *launch)
 {
     const char *library = getenv("LD_PRELOAD");
     bool has_library = library && library[0];
-    size_t count = 0, kept = 0;
-    while (environ[count])
-        count++;
-    char **chosen = base_alloc(count + 1, sizeof *chosen);
-    for (size_t i = 0; i < count; i++)
+    size_t kept = 0;
+    if (launch->sanitizer_options[0])
+        launch->environment[kept++] = launch->sanitizer_options;
+    for (size_t i = 0; environ[i]; i++)
         if (is_passed_on(environ[i]) || (has_library && names_file(environ[i])))
-            chosen[kept++] = environ[i];
-    return chosen;
+            launch->environment[kept++] = environ[i];
+    return launch->environment;
 }
 
-// Executes the network process in the forked child and never returns. The child has its own copy of memory,
-// so it may call any function.
-static void become_network_process(const struct child *child, int socket, pid_t runner)
+// Executes the network process in the forked child and never returns. Must not allocate memory.
+static void become_network_process(const struct child *child, struct launch *launch, int socket, pid_t runner)
 {
     const int fds[3] = {socket, child->control, child->dir->net};
-    const char **argv = base_alloc(child->argument_count + 3, sizeof *argv);
     sigset_t none;
-    argv[0] = "katydid";
-    argv[1] = CHILD_ARGUMENT;
-    for (size_t i = 0; i < child->argument_count; i++)
-        argv[2 + i] = child->arguments[i];
-    set_sanitizer_options();
     signal(SIGPIPE, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     if (place_descriptors(fds) && become_owner(child->dir) &&
         prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
         // The cast is safe, because execve does not modify argv.
-        execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment());
+        execve("/proc/self/exe", (char *const *)(uintptr_t)launch->argv, choose_environment(launch));
     fprintf(stderr, "network process: cannot start: %s\n",
             errno == ENOSYS ? "Linux 5.9 or newer is required" : strerror(errno));
     _exit(127);
@@ -264,9 +276,11 @@ static int start(struct child *child, uint64_t now_ms)
     int r = link_pair(fds);
     if (r != 0)
         return r;
+    CLEANUP(launch_deinit) struct launch launch = {0};
+    launch_init(&launch, child);
     pid_t pid = fork();
     if (pid == 0)
-        become_network_process(child, fds[1], runner);
+        become_network_process(child, &launch, fds[1], runner);
     int error = errno;
     close(fds[1]);
     if (pid < 0) {

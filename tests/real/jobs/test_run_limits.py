@@ -70,7 +70,7 @@ class Limits(SandboxCase):
         self.node.stop()
         http = http_client.by_agent(self.node)
         self.check_memory_limit()
-        reason = "memory_limit" if self.offers("memory by cgroup") else "exit"
+        reason = "memory_limit" if self.offers("memory is limited by cgroup") else "exit"
         self.assertIn(f'outcome="failed",reason="{reason}"}} 1\n', http.fetch("/metrics").body.decode())
 
     def test_process_limit_is_enforced_or_reported_as_unsupported(self):
@@ -174,6 +174,15 @@ class Delegated(SandboxCase):
         self.check_memory_limit()
         self.node.stop()
         self.assertEqual((glob.glob(f"{self.cgroup}/*/"), read(f"{self.cgroup}/cgroup.subtree_control").split()), ([], []))
+
+    def test_stop_does_not_depend_on_the_cleanup_process(self):
+        self.run_job("limited", "--memory-limit", "1G", "--shell", "true")
+        os.mkdir(f"{self.cgroup}/stuck")
+        for name, value in (("cgroup.procs", self.node.find_cleanup_process()), ("cgroup.freeze", 1)):
+            with open(f"{self.cgroup}/stuck/{name}", "w", encoding="ascii") as file:
+                file.write(str(value))
+        self.node.stop()
+        self.assertEqual(self.node.agent.returncode, 0)
 
     def test_dead_runner_leaves_no_processes_and_can_be_restarted(self):
         pid, name = self.start_escaped_child()

@@ -27,6 +27,8 @@ ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", "..")
 BINARY = os.environ.get("KATYDID_BINARY", os.path.join(ROOT, "build", "dev", "katydid"))
 PATIENCE = float(os.environ.get("KATYDID_PATIENCE", "1"))
 PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-size runs measure wait times
+# An agent stops within 15 s. This limit is just below its 30 s watchdog, which would hide a hang by exiting.
+EXIT_MAX_S = 28
 USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
@@ -228,9 +230,12 @@ class Node:
         processes.send(self.network_process(), signal.SIGKILL)
 
     def _wait_gone(self, family, seconds):
-        wait_until(lambda: self.agent.poll() is not None, seconds, f"the agent of {self.name} ends")
-        wait_until(lambda: not [pid for pid in family if processes.is_running(pid)], seconds,
-                   f"all processes of {self.name} have exited")
+        try:
+            wait_until(lambda: self.agent.poll() is not None, EXIT_MAX_S / PATIENCE, f"the agent of {self.name} ends")
+            wait_until(lambda: not [pid for pid in family if processes.is_running(pid)], seconds,
+                       f"all processes of {self.name} have exited")
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{processes.describe(family)}") from None
 
     def freeze(self):
         """Simulates a suspended host by sending SIGSTOP to the agent and its jobs."""

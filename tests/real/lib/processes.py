@@ -6,6 +6,7 @@ import ctypes
 import glob
 import os
 import signal
+import subprocess
 import time
 
 PR_SET_PDEATHSIG = 1
@@ -113,6 +114,42 @@ def cpu_seconds_of(pid):
     with open(f"/proc/{pid}/stat", encoding="latin-1") as file:
         fields = file.read().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def _read(path):
+    try:
+        with open(path, encoding="utf-8", errors="replace") as file:
+            return file.read().strip()
+    except OSError as error:
+        return f"({error.strerror})"
+
+
+def describe(pids):
+    """Returns what each thread of these processes and of their descendants is doing: its state, pending signals, wait
+    channel, system call and kernel stack, and a backtrace if gdb is installed."""
+    lines = []
+    for pid in dict.fromkeys(member for pid in pids for member in (pid, *descendants_of(pid))):
+        status = _status(pid)
+        if not status:
+            continue
+        lines.append(f"process {pid} ({name_of(pid)}), parent {status[1]}: {' '.join(command_of(pid))[:200]}")
+        for task in sorted(glob.glob(f"/proc/{pid}/task/*")):
+            fields = [" ".join(line.split()) for line in _read(f"{task}/status").splitlines()
+                      if line.startswith(("State", "SigPnd", "ShdPnd", "SigBlk"))]
+            lines.append(f"  thread {os.path.basename(task)}: {', '.join(fields)}, wchan: {_read(f'{task}/wchan')}, "
+                         f"syscall: {_read(f'{task}/syscall')}")
+            lines += [f"    {line}" for line in _read(f"{task}/stack").splitlines()]
+        lines += [f"  {line}" for line in _backtrace(pid)]
+    return "\n".join(lines)
+
+
+def _backtrace(pid):
+    try:
+        output = subprocess.run(["gdb", "-nx", "-batch", "-p", str(pid), "-ex", "thread apply all bt 20"], timeout=20,
+                                stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False).stdout
+    except (OSError, subprocess.TimeoutExpired):
+        return []
+    return [line[:200] for line in output.splitlines() if line.startswith(("#", "Thread"))]
 
 
 def send(pid, number):
