@@ -56,8 +56,12 @@ int session_find_job(struct session *session, const char *job)
 
 void session_notice_problem(struct session *session, const char *job)
 {
-    if (session_find_job(session, job) == COMMAND_DONE && session->view.row && session->view.row->problem[0])
-        print_notice("%s: %s", name_short_job(job), reason_text(session->view.row->problem).text);
+    if (session_find_job(session, job) != COMMAND_DONE || !session->view.row)
+        return;
+    const char *problem = session->view.row->problem;
+    // cycle_check() has already named a missing upstream job, and suggested a similar name
+    if (problem[0] && reason_code(problem) != REASON_UPSTREAM_MISSING)
+        print_notice("%s: %s", name_short_job(job), reason_text(problem).text);
 }
 
 struct buffer *session_add(struct session *session)

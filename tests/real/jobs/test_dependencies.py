@@ -119,7 +119,9 @@ jobs:
     def test_unknown_upstream_job_is_reported(self):
         self.node.add("a", "--every", "30d", "--", "true")
         output = lambda *options: self.node.run("add", *options, *fleet.USER, "--", "true").stderr
-        self.assertIn("b depends on aa, but there is no such job yet", output("b", "--after", "a", "--after", "aa", "--window", "1h"))
+        warning = output("b", "--after", "a", "--after", "aa", "--window", "1h")
+        self.assertIn("b depends on aa, but there is no such job yet", warning)
+        self.assertEqual(warning.count("depends on aa"), 1)
         refused = self.node.run("add", "j", "--after", "a", "--after", "aa", *fleet.USER, "--", "true", status=fleet.FAILED)
         self.assertIn("j depends on aa, but there is no such job", refused.stderr)
         self.assertEqual(output("c", "--after", "a"), "")
