@@ -113,8 +113,8 @@ static void load_row(struct core *core, const struct event_row *row)
         contact_history_load(&core->fleet, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, OPEN_META_PREFIX, strlen(OPEN_META_PREFIX)) == 0)
         open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, JOINS_META) == 0)
-        joins_load(&core->sources, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, STORED_JOINS_META) == 0)
+        stored_joins_load(&core->sources.stored_joins, row->is.meta.value);
 }
 
 // Allows this node to start scheduling jobs, once the database is loaded and the runner has reported its

@@ -88,7 +88,7 @@ void core_free(struct core *core)
     free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);
-    free(core->sources.joins.saved);
+    free(core->sources.stored_joins.keys);
     summaries_deinit(&core->sources.summaries);
     health_deinit(&core->sources.health);
     owners_deinit(&core->jobs.owners);

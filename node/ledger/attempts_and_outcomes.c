@@ -70,6 +70,18 @@ struct attempts_row *attempts_find(const struct attempt_table *table, const stru
     return find(table, key, &at) ? &table->items[at] : NULL;
 }
 
+bool attempts_is_provisional(const char *reason)
+{
+    return reason && reason_code(reason) == REASON_UPSTREAM_TASK_NOT_OK;
+}
+
+bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key)
+{
+    const struct attempts_row *due = attempts_find(table, key);
+    return due && !due->is_provisional;
+}
+
+// Returns the occurrence to which a record is about to be applied. Discards its provisional skip record.
 static struct attempts_row *find_or_add(struct attempt_table *table,
                                         const struct ledger_occurrence *occurrence, int64_t due_ms)
 {
@@ -77,6 +89,8 @@ static struct attempts_row *find_or_add(struct attempt_table *table,
     size_t at;
     if (!find(table, &key, &at))
         SORTED_INSERT(table->items, table->count, table->capacity, at)->key = key;
+    else if (table->items[at].is_provisional)
+        table->items[at] = (struct attempts_row){.key = key};
     return &table->items[at];
 }
 
@@ -195,8 +209,11 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     const struct ledger_occurrence *first = &skip->occurrence;
     const struct attempts_key one = attempts_key_of(first, first->due_ms);
     assert(skip->last_due_ms >= first->due_ms);
+    const bool is_provisional = attempts_is_provisional(skip->reason);
+    if (is_provisional && attempts_find(table, &one))
+        return;
     if (!hash_is_zero(&first->cause))
-        (void)find_or_add(table, first, first->due_ms);
+        find_or_add(table, first, first->due_ms)->is_provisional = is_provisional;
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_row *due = &table->items[i];
         const struct attempts_key *key = &due->key;

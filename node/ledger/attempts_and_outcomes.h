@@ -67,6 +67,7 @@ struct attempts_row { // one occurrence and its attempts
     struct ledger_root root;   // as stored in the occurrence's first known claim or result
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
+    bool is_provisional;       // the only record is a provisional skip record (attempts_is_provisional)
     int64_t settled_ms;        // wall time of the latest result or skip record
     int64_t needed_ms; // wall time until which the event behind the occurrence can fire a trigger, or 0
     int64_t local_ms;  // the local time named by the occurrence's first known claim, or 0
@@ -112,6 +113,12 @@ void attempts_deinit(struct attempt_table *table);
 // Returns the occurrence, or NULL if it is unknown or was evicted. The pointer is valid until the table
 // changes.
 struct attempts_row *attempts_find(const struct attempt_table *table, const struct attempts_key *key);
+// Returns true if a skip record with this packed reason is provisional: it says that a node's task was not
+// triggered by its upstream task. A later upstream result may still trigger it, so any other record of the
+// task replaces this one, in whichever order they arrive.
+bool attempts_is_provisional(const char *reason);
+// Returns true if the occurrence is in the table with a record that is not provisional.
+bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key);
 
 // Applies a claim, the record that assigns runs to a node: adds an attempt for each due time that it covers.
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);

@@ -109,12 +109,29 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->reason = base_copy_text(result->reason);
 }
 
+// Removes the row's skip record if it is provisional, because another record replaces it.
+static void drop_provisional(struct history_item *due)
+{
+    if (!attempts_is_provisional(due->reason))
+        return;
+    free(due->reason);
+    due->reason = NULL;
+    due->skip = LEDGER_OPEN;
+    due->skipped_by = (struct node_id){{0}};
+    due->skip_holders = 0;
+    due->at_ms = 0;
+}
+
 static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_skip *skip = &row->is.skip;
     struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
     if (ledger_root_is_zero(&due->root))
         due->root = skip->root;
+    if (!attempts_is_provisional(skip->reason))
+        drop_provisional(due);
+    else if (due->run_count || (due->skip != LEDGER_OPEN && !attempts_is_provisional(due->reason)))
+        return;
     if (skip->status < due->skip)
         return;
     due->skip_holders = skip->status > due->skip ? holder : due->skip_holders | holder;
@@ -137,6 +154,7 @@ void history_row(struct history *history, const struct event_row *row, const str
     for (uint32_t i = 0; row_run(row, i, &named); i++) {
         struct history_item *due = due_of(history, row_occurrence(row), named.due_ms, 1);
         struct history_run *run = run_of(due, &named);
+        drop_provisional(due);
         if (ledger_root_is_zero(&due->root))
             due->root = row->kind == EVENT_ROW_CLAIM ? row->is.claim.root : row->is.result.root;
         if (row->kind == EVENT_ROW_CLAIM)

@@ -1,6 +1,5 @@
 #include "node/ledger/history_node_runs.h"
 
-#include "proto/reason/reason.h"
 #include "proto/record/spread_settings.h"
 
 #include <stdlib.h>
@@ -42,8 +41,7 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
         for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
             const struct history_item *row = &rows[end];
             has_row |= node_id_is_zero(&row->key.target) || spread_task_of(&row->key.target).number;
-            has_begun |= !history_never_ran(row) &&
-                         !(row->reason && reason_code(row->reason) == REASON_UPSTREAM_TASK_NOT_OK);
+            has_begun |= !history_never_ran(row) && !attempts_is_provisional(row->reason);
             if (!earliest || history_time_ms(row) < history_time_ms(earliest))
                 earliest = row;
         }

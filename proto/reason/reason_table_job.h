@@ -62,8 +62,8 @@
     ROW(UPSTREAM_MISSING, OTHER, "it depends on {upstream:job}, which does not exist") \
     ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} on this node was {outcome}") \
     ROW(SUMMARY_DROPPED, OTHER, \
-        "more than {limit:number} runs waited for a node, so the oldest did not trigger their downstream " \
-        "jobs; shorten --catch-up-within") \
+        "more than {limit:number} runs waited for their nodes' results, so the oldest may not have triggered " \
+        "their downstream jobs; shorten --catch-up-within") \
     ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}") \
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \

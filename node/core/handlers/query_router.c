@@ -39,7 +39,7 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         run_events_row(&core->schedule, query, row);
         return;
     case QUERY_JOIN:
-        joins_row(&core->sources, query, row);
+        stored_joins_row(&core->sources, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:
         self_pause_row(&core->schedule, query, row);
@@ -78,7 +78,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         run_events_rows_done(&core->schedule, query, more);
         return;
     case QUERY_JOIN:
-        joins_rows_done(&core->sources, query);
+        stored_joins_rows_done(&core->sources, query);
         return;
     case QUERY_CIRCUIT_BREAKER:
         self_pause_rows_done(&core->schedule, query);

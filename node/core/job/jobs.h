@@ -52,7 +52,7 @@ struct trigger_fill_in { // written by triggers/interval_fill_in.c
     uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
 };
 
-// State of a trigger that waits for several jobs. Written by triggers/sources/open_joins.c.
+// State of a trigger that waits for several jobs. Written by open_joins.c and stored_joins.c.
 struct trigger_join {
     struct trigger *window; // owned; NULL if the results are matched by root
     bool is_recalled;       // the disk queries have finished

@@ -399,7 +399,7 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
 {
     const struct attempts_key key = cause_key(schedule->sources, job, trigger, cause);
-    if (!schedule_can_claim(schedule, job) || attempts_find(&job->attempts, &key))
+    if (!schedule_can_claim(schedule, job) || attempts_is_handled(&job->attempts, &key))
         return false;
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,

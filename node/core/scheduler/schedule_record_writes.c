@@ -235,7 +235,7 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
     struct jobs_pending added = *pending;
     struct ledger_claim record = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
     if (!pending->key.due_ms && record.at_ms == schedule->self->wall_ms &&
-        !jobs_is_task(job, &pending->key.target) && !attempts_find(&job->attempts, &pending->key)) {
+        !jobs_is_task(job, &pending->key.target) && !attempts_is_handled(&job->attempts, &pending->key)) {
         record.at_ms = unique_claim_ms(schedule, job, record.at_ms);
         added.start_ms = MAX_OF(added.start_ms, record.at_ms);
     }

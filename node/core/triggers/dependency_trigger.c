@@ -1,6 +1,7 @@
 #include "node/core/triggers/dependency_trigger.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
@@ -18,6 +19,8 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
+
+#include <string.h>
 
 enum { RESCAN_MS = 5000 }; // how often results that wait for the rate limit are looked at again
 
@@ -96,22 +99,53 @@ static int64_t last_end_ms(const struct completions_view *view, const struct com
     return last_ms;
 }
 
-// Records that this node's task will not start, because the upstream task that it follows has not succeeded.
-// The run would otherwise wait for this node until its window closes. A join is left open, since a later
-// result may complete it.
-static void close_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
-                              const struct completions_item *item, bool is_hook)
+// Returns true if the job of `result` has a fitting result with the same key, or is due again within that
+// key's window.
+static bool has_other_run(const struct schedule *schedule, const struct upstream_trigger *of,
+                          const struct completions_view *view, const struct upstream_result *result)
 {
-    const struct upstream_result *result = &item->result;
-    if (node_id_is_zero(&item->occurrence.target) || of->trigger->all ||
-        of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK ||
-        !upstream_is_named(of->trigger, job->name, result->job, is_hook))
+    const struct upstream_key key = upstream_key_of(of, result);
+    const struct job *upstream = jobs_find(schedule->jobs, result->job);
+    for (const struct upstream_result *other = view->results; other < view->results + view->count; other++)
+        if (upstream_has_key(other, &key) && upstream_fits(of->trigger, other->status) &&
+            strcmp(other->job, result->job) == 0)
+            return true;
+    for (size_t i = 0; key.end_ms && upstream && i < upstream->trigger_count; i++) {
+        const struct due *compiled = upstream->triggers[i].compiled;
+        int64_t due_ms = 0;
+        if (compiled &&
+            due_next(compiled, result->root.time_ms ? result->root.time_ms : result->ended_ms, &due_ms) &&
+            due_ms < key.end_ms)
+            return true;
+    }
+    return false;
+}
+
+// Records that this node's task has not been triggered, because an upstream task that it follows has not
+// succeeded. The run would otherwise wait for this node until its window closes. The record is provisional
+// (attempts_is_provisional), so the task still starts if a retry or backfill completes its join.
+static void skip_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                             const struct completions_view *view, size_t index)
+{
+    const struct upstream_result *result = &view->results[index];
+    if (node_id_is_zero(&view->items[index]->occurrence.target) ||
+        of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
+        !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
+        result->ended_ms <= window_start_ms(schedule, job))
         return;
-    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &result->occurrence.hash);
-    const char *outcome = ledger_status_text(result->status ? result->status : LEDGER_SKIPPED);
-    if (result->ended_ms > window_start_ms(schedule, job) && !attempts_find(&job->attempts, &key))
-        schedule_close(schedule, job, &key, LEDGER_SKIPPED,
-                       reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job, outcome).packed);
+    const struct upstream_key shared = upstream_key_of(of, result);
+    const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared) : result->occurrence.hash;
+    const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
+    if (attempts_find(&job->attempts, &key) ||
+        stored_joins_has_run(schedule->sources, job, of->index, &cause) ||
+        (of->trigger->all && has_other_run(schedule, of, view, result)))
+        return;
+    const struct reason reason =
+        reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job,
+                    ledger_status_text(result->status ? result->status : LEDGER_SKIPPED));
+    const struct ledger_skip skip = {
+        .count = 1, .status = LEDGER_SKIPPED, .reason = reason.packed, .root = shared.root};
+    schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 
 // Checks one result of an upstream job against each of `job`'s triggers. The job's definition is looked up
@@ -130,14 +164,14 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
         if (!completions_find(&candidate, view, newest, &found)) {
-            close_untriggered(schedule, job, &candidate, item, view->results[newest].is_hook);
+            skip_untriggered(schedule, job, &candidate, view, newest);
             continue;
         }
         const int64_t ended_ms = last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         // A result that ends after its key is complete adds nothing
-        if (item->result.ended_ms > ended_ms || attempts_find(&job->attempts, &key) ||
-            attempts_was_evicted(&job->attempts, &key) || joins_has_fired(job, i, &key.cause))
+        if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
+            stored_joins_has_run(schedule->sources, job, i, &key.cause))
             continue;
         if (ended_ms <= window_start_ms(schedule, job))
             close_if_late(schedule, job, &key, item, ended_ms);
@@ -152,7 +186,7 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     uint64_t serial = schedule->sources->completions.serial;
     struct rate_scan scan;
     if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
-        !schedule_can_claim(schedule, job) || !joins_recall(schedule->sources, job))
+        !schedule_can_claim(schedule, job) || !stored_joins_recall(schedule->sources, job))
         return;
     completions_view_init(&view, schedule->sources, job);
     rate_scan_init(&scan, schedule, job, window_ms(schedule, job));
@@ -171,7 +205,7 @@ void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint
     size_t count = 0;
     if (!join || !join->has_excess || !schedule_can_claim(schedule, job))
         return;
-    AUTO_FREE struct joins_excess *excess = joins_list_excess(schedule->sources, job, trigger, &count);
+    AUTO_FREE struct stored_joins_key *excess = joins_list_excess(schedule->sources, job, trigger, &count);
     for (size_t i = 0; i < count; i++) {
         const char *awaited = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[excess[i].awaited];
         const struct reason reason = excess[i].is_forgotten

@@ -170,7 +170,7 @@ void support_core_deinit(struct support_core *core)
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);
-    free(core->sources.joins.saved);
+    free(core->sources.stored_joins.keys);
     member_events_deinit(&core->sources.member_events);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);

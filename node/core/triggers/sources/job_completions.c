@@ -250,7 +250,7 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
 // Returns true if the record only says that the task's upstream task did not trigger it.
 static bool is_untriggered(const struct event_row *row)
 {
-    return row->kind == EVENT_ROW_SKIP && reason_code(row->is.skip.reason) == REASON_UPSTREAM_TASK_NOT_OK;
+    return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
 }
 
 // Returns true if this node's task may have ended otherwise than those of the other nodes, and a per-node job
@@ -286,7 +286,7 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     const bool has_begun = !is_untriggered(row) || summaries_find(&sources->summaries, &run);
     if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
-        summaries_note(&sources->summaries, sources->jobs, task);
+        summaries_note(sources, task, row_status(row));
     return node_id_equal(&task->target, &sources->self->id);
 }
 

@@ -5,7 +5,7 @@
 // them, the first result of each upstream job for each key is
 //
 // - pinned, so that the results of busy jobs do not evict it from job_completions.h;
-// - read from disk again after a restart, which otherwise loads only the last two hours;
+// - read from disk again after a restart (stored_joins.h);
 // - offered to the nodes that become the join's owner or replicas.
 //
 // The results of the newest complete keys are kept too. They show that the key was completed long ago, so
@@ -13,51 +13,27 @@
 //
 // Beyond JOINS_OPEN_MAX open keys, the owner gives up the oldest and records each as missed. A key can also
 // look open because its other results and its run have left memory. Only keys that a replica has seen open
-// while it knew all of the join's runs are therefore recorded.
-//
-// A restart reads back only recent results. Replicas therefore also save a list of those keys, and the owner
-// records a listed key as missed if it has neither a result for it in memory nor a run on disk.
+// while it knew all of the join's runs are therefore recorded. Each node that runs a per-node join is the
+// owner of its own keys.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 
-#include "proto/base/bytes.h"
-#include "proto/base/ids.h"
+#include "proto/base/base.h"
 #include "proto/base/name_validation.h"
-#include "proto/record/ledger_records.h"
 
-struct event_row;
 struct job;
+struct stored_joins_key;
 struct trigger_sources;
 
 enum {
     JOINS_OPEN_MAX = 64,    // open keys per trigger that wait without a time limit; the newest are preferred
     JOINS_BURST_MAX = 1024, // open keys per trigger, including those that wait for an hour only
     JOINS_NEWEST_COUNT = 4, // the newest keys, open or not, whose results are pinned and offered
-    JOINS_SAVED_MAX = 1024, // open keys of all joins that a node saves
-};
-
-#define JOINS_META "open-joins"
-
-struct joins_excess { // an open key that is to be given up
-    struct hash cause;
-    struct ledger_root root;
-    uint8_t awaited;   // index of an upstream job that has no result for it
-    bool is_forgotten; // its results are no longer in memory
-};
-
-struct joins_saved {
-    uint64_t join; // identifies the job's incarnation, schedule version and trigger
-    struct joins_excess key;
-    bool is_needed; // found to be open by the latest update
 };
 
 struct joins {
-    struct joins_saved *saved; // owned
-    size_t saved_count, saved_capacity;
-    bool is_unwritten;  // `saved` differs from the list on disk
     uint64_t serial;    // completions up to this sequence number have been pinned where needed
     uint64_t update_ms; // monotonic time at which to look at all joins again, even without new results
-    size_t query_count; // disk queries in progress
 };
 
 struct joins_wait {
@@ -75,22 +51,13 @@ struct joins_wait {
 // so are those from before the join or the awaited job had its present schedule. Takes constant time.
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
 
-// Returns the open keys beyond the limits, which stay pinned until the job has a record for each. The caller
-// must free the list.
-struct joins_excess *joins_list_excess(struct trigger_sources *sources, const struct job *job,
-                                       uint16_t trigger, size_t *ret_count);
+// Returns the keys to give up: the open keys beyond the limits, which stay pinned until the job has a record
+// for each, and those that a restart has lost. The caller must free the list.
+struct stored_joins_key *joins_list_excess(struct trigger_sources *sources, const struct job *job,
+                                           uint16_t trigger, size_t *ret_count);
 
 // Pins the results that joins need, releases all others, and updates what each join waits for.
 void joins_update(struct trigger_sources *sources);
-void joins_load(struct trigger_sources *sources, struct bytes value); // the value of JOINS_META
-void joins_tick(struct trigger_sources *sources);                     // call once per second
-
-// Returns true if the job's joins may fire, because the older results that they need have been read from
-// disk. Starts reading them if necessary.
-bool joins_recall(struct trigger_sources *sources, struct job *job);
-// Returns true if the runs read by joins_recall() include the one with this cause.
-bool joins_has_fired(const struct job *job, uint16_t trigger, const struct hash *cause);
-void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row);
-void joins_rows_done(struct trigger_sources *sources, uint64_t query);
+void joins_tick(struct trigger_sources *sources); // call once per second
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "proto/record/ledger_records.h"
 
-struct jobs;
+struct trigger_sources;
 
 enum { SUMMARIES_COUNT_MAX = 4096 };
 
@@ -18,6 +18,7 @@ struct summaries_item {
     uint64_t noted_ms;            // monotonic time at which a record of one of its tasks last arrived
     uint64_t check_ms;            // monotonic time at which to read the run's records
     bool is_waiting;              // a check has found that the run lacks its summary
+    bool has_failure;             // a task has ended with an outcome other than ok
     bool asks_fleet; // the local records are not enough to decide, so the next query goes to all nodes
 };
 
@@ -33,9 +34,10 @@ struct summaries {
 
 void summaries_deinit(struct summaries *summaries);
 struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run);
-// Notes that a task of the run has ended. If the list is full, drops the oldest run, which makes its job
-// unhealthy.
-void summaries_note(struct summaries *summaries, struct jobs *jobs, const struct ledger_occurrence *task);
+// Notes that a task of the run has ended with `status`. If the list is full, drops the oldest run. That is
+// written to the event log, and makes the run's job unhealthy if a downstream job may have waited for it.
+void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
+                    enum ledger_status status);
 void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run); // if it is listed
 
 #endif

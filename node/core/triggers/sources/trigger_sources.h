@@ -19,6 +19,7 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/pending_summaries.h"
+#include "node/core/triggers/sources/stored_joins.h"
 #include "proto/base/bytes.h"
 
 struct trigger_check {               // boot state and the trigger evaluation timer
@@ -38,6 +39,7 @@ struct trigger_sources {
     struct member_events member_events;
     struct completions completions;
     struct joins joins;
+    struct stored_joins stored_joins;
     struct summaries summaries;
     struct health health;
 };

@@ -3,6 +3,8 @@
 #include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
+#include <string.h>
+
 static const char *const A[] = {"main/a"}, *const B[] = {"main/b"}, *const BOTH[] = {"main/a", "main/b"};
 
 static const struct definition_trigger AFTER_A = {.kind = DEFINITION_AFTER, .jobs = A, .job_count = 1};
@@ -219,11 +221,13 @@ static size_t missed_count(struct sim_node *node)
 static void keys_beyond_the_limit_are_recorded_as_missed(void **state)
 {
     (void)state;
-    for (int restarts = 0; restarts < 2; restarts++) {
+    for (int i = 0; i < 4; i++) {
+        const bool restarts = i % 2;
+        const enum definition_spread spread = i / 2 ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
         struct sim *sim = scenario_begin(8, 1, "2026-09-22 10:00:30");
-        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
-        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
-        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2), .spread = spread});
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}, .spread = spread});
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .spread = spread});
         sim_run(sim, MINUTES(2 * JOINS_OPEN_MAX));
         assert_int_equal(missed_count(sim->nodes[0]), 0);
         if (restarts)
@@ -252,6 +256,64 @@ static void key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
         sim_run(sim, MINUTES(11));
         assert_int_equal(missed_count(sim->nodes[0]), restarts ? open_count : 0);
     }
+    scenario_end(sim);
+}
+
+static void find_join(const struct control_reply *reply, void *is_found)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(bool *)is_found |= strcmp(reply->is.status.findings[i].subject, "main/join") == 0;
+}
+
+static void count_missed_tasks(const struct control_reply *reply, void *count)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_task)
+        count_missed(reply, count);
+}
+
+// The other node's runs of the same keys are on the disk of the node that restarts.
+static void per_node_key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 2, "2026-09-22 10:00:30");
+    struct sim_job b = {
+        .name = "b", .waits = &AFTER_A, .work = {"failing-node=2"}, .spread = DEFINITION_SPREAD_ALL};
+    size_t count = 0;
+    bool is_in_status = false;
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2), .spread = DEFINITION_SPREAD_ALL});
+    define(sim, b);
+    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, MINUTES(16));
+    const size_t open_count = scenario_starts(sim, "a") / 2;
+    b.work[0] = NULL;
+    define(sim, b);
+    sim_run(sim, HOURS(3));
+    restart(sim->nodes[1]);
+    sim_run(sim, MINUTES(10));
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/join", .limit = 500},
+                     count_missed_tasks, &count);
+    assert_int_equal(count, open_count);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_join, &is_in_status);
+    assert_true(is_in_status);
+    scenario_end(sim);
+}
+
+static void keys_of_one_join_do_not_displace_those_of_another(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(11, 1, "2026-09-22 10:00:30");
+    struct stored_joins_key key = {0};
+    for (key.join = 1; key.join <= 2; key.join++) {
+        for (size_t i = 0; i <= STORED_JOINS_KEY_MAX; i++) {
+            memcpy(key.cause.b, &i, sizeof i);
+            stored_joins_save(&sim->nodes[0]->core->sources.stored_joins, &key);
+        }
+    }
+    sim_run(sim, SECONDS(20));
+    restart(sim->nodes[0]);
+    assert_int_equal(sim->nodes[0]->core->sources.stored_joins.count, 2 * STORED_JOINS_KEY_MAX);
     scenario_end(sim);
 }
 
@@ -342,6 +404,8 @@ int main(void)
         cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
         cmocka_unit_test(keys_beyond_the_limit_are_recorded_as_missed),
         cmocka_unit_test(key_that_a_restart_does_not_load_is_recorded_as_missed),
+        cmocka_unit_test(per_node_key_that_a_restart_does_not_load_is_recorded_as_missed),
+        cmocka_unit_test(keys_of_one_join_do_not_displace_those_of_another),
         cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),

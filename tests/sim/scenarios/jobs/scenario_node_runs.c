@@ -236,6 +236,55 @@ static void step_after_a_failed_task_ends_at_once(void **state)
     }
 }
 
+static void assert_last(struct sim *sim, const char *job, enum ledger_status status)
+{
+    const struct report report =
+        ask(sim->nodes[0], (struct control_request){.kind = CONTROL_RUNS, .job = job});
+    assert_int_equal(report.status, status);
+    assert_int_equal(report.task_count, 4);
+}
+
+// `dump` fails on one node. A backfill then completes the window, in the second round after a restart.
+static void join_after_a_failed_task_ends_at_once_and_can_still_run(void **state)
+{
+    (void)state;
+    static const char *const BOTH[] = {"main/dump", "main/scan"};
+    static const struct definition_trigger JOIN = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .expression = "*/10 * * * *"};
+    const int64_t due_ms = scenario_time("2026-09-22 10:10:00");
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct sim *sim = begin(6, (struct sim_job){.work = {"failing-node=2"}});
+        const struct sim_job steps[] = {
+            {.name = "scan", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL},
+            {.name = "pack", .waits = &JOIN, .spread = DEFINITION_SPREAD_ALL},
+            {.name = "seal", .waits = &AFTER_PACK, .spread = DEFINITION_SPREAD_ALL},
+            {.name = "ship", .waits = &AFTER_PACK}};
+        for (size_t i = 0; i < COUNT_OF(steps); i++)
+            scenario_define(sim->nodes[0], &steps[i]);
+        scenario_until(sim, "2026-09-22 10:10:30");
+        assert_last(sim, "main/pack", LEDGER_SKIPPED);
+        assert_last(sim, "main/seal", LEDGER_SKIPPED);
+        if (restarts) {
+            sim_node_kill(sim->nodes[1]);
+            sim_node_start(sim->nodes[1]);
+        }
+        scenario_define(
+            sim->nodes[0],
+            &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
+        sim_run(sim, SECONDS(30));
+        assert_int_equal(scenario_starts(sim, "ship"), 0);
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_backfill(sim, "dump", due_ms, due_ms)),
+                         SIM_PUT_ADDED);
+        sim_run(sim, SECONDS(30));
+        assert_last(sim, "main/pack", LEDGER_OK);
+        assert_last(sim, "main/seal", LEDGER_OK);
+        assert_int_equal(scenario_starts(sim, "pack"), 4);
+        assert_int_equal(scenario_starts(sim, "seal"), 4);
+        assert_int_equal(scenario_starts(sim, "ship"), 1);
+        scenario_end(sim);
+    }
+}
+
 static void run_with_an_offline_node_is_among_the_failed(void **state)
 {
     (void)state;
@@ -256,6 +305,33 @@ static void run_with_an_offline_node_is_among_the_failed(void **state)
     scenario_end(sim);
 }
 
+static void fill_summaries(struct core *core)
+{
+    for (int64_t i = 1; i <= SUMMARIES_COUNT_MAX; i++)
+        summaries_note(&core->sources, &(struct ledger_occurrence){.job = "main/other", .due_ms = i},
+                       LEDGER_OK);
+}
+
+// The first run has its summary already, like most of those that a restart loads. The second has none.
+static void summary_dropped_before_its_first_check_is_in_status(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(4, 1, "2026-09-22 10:08:20");
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "merge", .waits = &AFTER_DUMP});
+    scenario_until(sim, "2026-09-22 10:11:00");
+    struct core *core = sim->nodes[0]->core;
+    struct ledger_occurrence task = core->sources.completions.items[0]->occurrence;
+    for (int lacks_summary = 0; lacks_summary < 2; lacks_summary++, task.due_ms -= (int64_t)MINUTES(10)) {
+        summaries_note(&core->sources, &task, LEDGER_OK);
+        fill_summaries(core);
+        assert_int_equal(is_in_status(sim->nodes[0], "main/dump"), lacks_summary);
+    }
+    scenario_end(sim);
+}
+
 static void dropped_summary_is_in_status_until_the_job_is_edited(void **state)
 {
     (void)state;
@@ -266,9 +342,7 @@ static void dropped_summary_is_in_status_until_the_job_is_edited(void **state)
     assert_false(is_in_status(sim->nodes[1], "main/dump"));
     struct core *core = sim->nodes[0]->core;
     assert_int_equal(core->sources.summaries.count, 1);
-    for (int64_t i = 1; i <= SUMMARIES_COUNT_MAX; i++)
-        summaries_note(&core->sources.summaries, &core->jobs,
-                       &(struct ledger_occurrence){.job = "main/other", .due_ms = i});
+    fill_summaries(core);
     for (size_t i = 0; i < 3; i++)
         assert_true(is_in_status(sim->nodes[i], "main/dump"));
     sim_run(sim, SECONDS(1));
@@ -459,7 +533,9 @@ int main(void)
         cmocka_unit_test(summary_survives_a_restart_of_any_node),
         cmocka_unit_test(job_on_every_node_follows_node_by_node),
         cmocka_unit_test(step_after_a_failed_task_ends_at_once),
+        cmocka_unit_test(join_after_a_failed_task_ends_at_once_and_can_still_run),
         cmocka_unit_test(run_with_an_offline_node_is_among_the_failed),
+        cmocka_unit_test(summary_dropped_before_its_first_check_is_in_status),
         cmocka_unit_test(dropped_summary_is_in_status_until_the_job_is_edited),
         cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
         cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
