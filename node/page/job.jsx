@@ -31,6 +31,7 @@ export function JobState({ job, running }) {
     return (
         <>
             <State word={last.outcome} /> <span class="quiet"><Relative atMs={Math.min(last.due_ms, nowMs())} /></span>
+            {last.incomplete && <div class="quiet">on one node; the others may differ</div>}
             {last.reason && <div class="quiet">{last.reason}</div>}
         </>
     );

@@ -144,6 +144,7 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_ANY(292, struct control_job, last_ok_count),
     CODEC_ANY(293, struct control_job, last_failed_count),
     CODEC_ANY(294, struct control_job, last_offline_count),
+    CODEC_ANY(330, struct control_job, is_last_incomplete),
 };
 
 static const struct codec_field RUN_FIELDS[] = {

@@ -223,8 +223,9 @@ struct control_job {
     enum health_state health;
     int64_t retry_ms; // start time of the next retry, or 0 if none is pending
     bool is_unknown;  // a node that runs the job did not answer, so its state may be out of date
-    // Set if the request had `folds_last`, and the last run of a per-node job that ended did not succeed.
-    // `last_due_ms` and `last_status` then describe that run as a whole.
+    // The job runs on every node, and `last_status` is the result of one node instead of the whole run
+    bool is_last_incomplete;
+    // Set if the request had `folds_last`, and the last run of a per-node job that ended did not succeed
     const char *last_reason;
     uint32_t last_task_count, last_ok_count, last_failed_count, last_offline_count;
 };

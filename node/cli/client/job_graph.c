@@ -28,6 +28,7 @@ static int add_job(void *context, const struct job_view *view)
         .definition =
             due_count_kind(definition, DEFINITION_AFTER) ? job_view_copy(view, &graph->arena) : NULL,
         .last = view->row->last_status,
+        .is_last_incomplete = view->row->is_last_incomplete,
         .health = view->row->health,
         .is_paused = view->row->paused,
         .is_hook = upstream_is_hook(definition)};

@@ -10,6 +10,7 @@ struct graph_job {
     uint64_t incarnation;
     const struct definition *definition; // NULL unless the job depends on another
     enum ledger_status last;             // outcome of the last run, or LEDGER_OPEN
+    bool is_last_incomplete;             // `last` is the result of only one of the job's nodes
     enum health_state health;
     bool is_paused, is_hook;
 };

@@ -125,8 +125,7 @@ void api_preflight_received(struct api *api, const struct answer *answer, const 
 void api_runs(struct api *api, uint64_t client, const struct control_request *request);
 void api_runs_done(struct api *api, struct answer *answer);
 // Starts to look up the job's last run as a whole, if the request needs that. Returns true if so: the
-// request's
-// *_done handler is then called again, with the result in `answer->last_run`.
+// request's *_done handler is then called again, with the result in `answer->last_run`.
 bool api_query_last_run(struct api *api, struct answer *answer, const struct job *job);
 // Stores the request's node filter in `answer`. If the name is unknown, closes the answer and returns false.
 bool api_select_node(struct api *api, struct answer *answer, const struct control_request *request);

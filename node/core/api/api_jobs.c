@@ -128,13 +128,22 @@ static void describe_job(const struct api *api, const struct job *job, struct bu
     job_text_where(definition, where);
 }
 
-// Replaces the result that a single node reported by the outcome of the run as a whole, if it was looked up.
-static void add_last_run(const struct answer_last_run *last, struct control_job *out)
+// For a job on every node, replaces the result that a single node reported by the outcome of the run as a
+// whole. Keeps that result, and marks it as incomplete, if the run was not looked up, or if it would hide the
+// failure that makes the job unhealthy.
+static void add_last_run(const struct answer_last_run *last, const struct health_summary *health,
+                         struct control_job *out)
 {
-    if (!last->row.task_count || strcmp(last->job, out->job) != 0)
+    const bool hides_failure =
+        health->state == HEALTH_FAILED && !ledger_status_is(last->row.status, LEDGER_IS_PROBLEM);
+    if (strcmp(last->job, out->job) != 0 || last->row.status == LEDGER_OPEN || hides_failure) {
+        out->is_last_incomplete = out->last_due_ms != 0;
         return;
-    out->last_due_ms = last->row.due_ms;
+    }
+    out->last_due_ms = last->row.last_due_ms;
     out->last_status = last->row.status;
+    if (last->row.status == LEDGER_OK || !last->row.task_count)
+        return;
     out->last_reason = last->reason.packed;
     out->last_task_count = last->row.task_count;
     out->last_ok_count = last->row.ok_count;
@@ -166,7 +175,8 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
         out->next_ms -= api->self->clock.correction_ms;
     out->last_due_ms = state.health.summary.last_ms;
     out->last_status = state.health.summary.last_status;
-    add_last_run(&answer->last_run, out);
+    if (job->spec.is_per_node)
+        add_last_run(&answer->last_run, &state.health.summary, out);
     out->problem = state.health.problem.packed[0] ? state.health.problem.packed : blackout.packed;
     // Say that the problem is another node's, unless it holds for the job on every node.
     const enum reason_code code = reason_code(out->problem);

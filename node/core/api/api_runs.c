@@ -128,10 +128,8 @@ static void finish_last_run(struct api *api, struct answer *lookup)
         seen++;
         if (row.status == LEDGER_OPEN)
             continue;
-        if (row.status != LEDGER_OK) {
-            last->row = row;
-            reason_append(&last->reason, row.reason);
-        }
+        last->row = row;
+        reason_append(&last->reason, row.reason);
         break;
     }
     lookup->parent->poll_ms = api->self->now_ms;

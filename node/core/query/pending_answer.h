@@ -87,7 +87,7 @@ struct answer_metrics {
 struct answer_last_run {     // the last run of a per-node job as a whole, for a JOB or JOBS request
     char job[NAME_JOB_SIZE]; // the job whose reply waits for the lookup, or ""
     uint64_t began_ms;       // monotonic time of the request's first lookup, or 0
-    struct control_run row;  // its texts are not valid; without tasks if there is no such run or it succeeded
+    struct control_run row;  // its texts are not valid; its status is LEDGER_OPEN if no run has ended
     struct reason reason;
 };
 

@@ -101,6 +101,8 @@ static void describe_state(struct object out, const struct control_job *job)
     const struct object last = object_child_if(out, "last", job->last_due_ms);
     object_time(last, "due", job->last_due_ms);
     object_outcome(last, "outcome", job->last_status);
+    if (object_has(last, job->is_last_incomplete))
+        object_bool(last, "incomplete", true);
     if (object_has(last, job->last_task_count)) {
         object_reason(last, "reason", job->last_reason);
         object_count(last, "part_count", job->last_task_count);

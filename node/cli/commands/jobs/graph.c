@@ -112,9 +112,11 @@ static const char *state_of(const struct vertex *vertex)
         return is_missing(vertex) ? "missing" : "-";
     if (vertex->job->health == HEALTH_OVERDUE || vertex->job->health == HEALTH_RETRYING)
         return vertex->job->health == HEALTH_OVERDUE ? "overdue" : "retrying";
-    return vertex->job->is_paused ? "paused"
-           : vertex->job->last    ? ledger_status_text(vertex->job->last)
-                                  : "-";
+    if (vertex->job->is_paused)
+        return "paused";
+    if (vertex->job->is_last_incomplete && vertex->job->last == LEDGER_OK)
+        return "ok on one node";
+    return vertex->job->last ? ledger_status_text(vertex->job->last) : "-";
 }
 
 static const char *when_of(const struct vertex *vertex)
@@ -256,11 +258,12 @@ static void print_document(const struct drawing *drawing)
     for (size_t i = 0; i < drawing->vertex_count; i++) {
         const struct vertex *vertex = &drawing->vertices[i];
         if (vertex->is_shown)
-            json_array_append_new(jobs,
-                                  json_pack("{s:s, s:b, s:b, s:o}", "name", name_short_job(vertex->name),
-                                            "missing", is_missing(vertex), "paused",
-                                            vertex->job && vertex->job->is_paused, "last_outcome",
-                                            document_outcome(vertex->job ? vertex->job->last : LEDGER_OPEN)));
+            json_array_append_new(
+                jobs,
+                json_pack("{s:s, s:b, s:b, s:o, s:b}", "name", name_short_job(vertex->name), "missing",
+                          is_missing(vertex), "paused", vertex->job && vertex->job->is_paused, "last_outcome",
+                          document_outcome(vertex->job ? vertex->job->last : LEDGER_OPEN), "last_incomplete",
+                          vertex->job && vertex->job->is_last_incomplete));
     }
     for (size_t i = 0; i < drawing->edge_count; i++)
         if (drawing->vertices[drawing->edges[i].to].is_shown)

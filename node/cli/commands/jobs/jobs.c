@@ -147,11 +147,13 @@ static void add_last(const struct list *list, const struct row *row, struct grid
     else if (job->last_due_ms)
         grid_add_colour(
             grid,
-            print_format("%s %s%s%s", ledger_status_text(job->last_status),
+            print_format("%s %s%s%s%s", ledger_status_text(job->last_status),
                          print_relative(MIN_OF(job->last_due_ms, clock_wall_ms()), clock_wall_ms()).text,
-                         has_reason ? ", " : "", has_reason ? row->reason : "")
+                         job->is_last_incomplete ? " on one node" : "", has_reason ? ", " : "",
+                         has_reason ? row->reason : "")
                 .text,
-            terminal_colour_of(job->last_status));
+            job->is_last_incomplete && job->last_status == LEDGER_OK ? TERMINAL_YELLOW
+                                                                     : terminal_colour_of(job->last_status));
     else
         grid_add(grid, "-");
 }

@@ -161,8 +161,10 @@ static int print_job(const struct display *display)
     else if (row->is_unknown)
         wrap_field("last      ", "%s", "unknown: a node that runs the job did not answer");
     else if (row->last_due_ms)
-        wrap_field("last      ", "%s %s%s", ledger_status_text(row->last_status),
-                   time_of(display, row->last_due_ms).text, row->running ? "; running now" : "");
+        wrap_field("last      ", "%s %s%s%s", ledger_status_text(row->last_status),
+                   time_of(display, row->last_due_ms).text,
+                   row->is_last_incomplete ? " on one node; `katydid runs` shows the others" : "",
+                   row->running ? "; running now" : "");
     if (row->retry_ms)
         wrap_field("retry     ", "pending, at %s", time_of(display, row->retry_ms).text);
     print_signature(display);

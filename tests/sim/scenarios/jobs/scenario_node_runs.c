@@ -488,6 +488,9 @@ static void count_folded(const struct control_reply *reply, void *context)
         return;
     report->run_count++;
     report->task_count += reply->is.job.last_task_count;
+    const bool is_per_node =
+        strcmp(reply->is.job.job, "main/dump") == 0 || strcmp(reply->is.job.job, "main/zip") == 0;
+    assert_int_equal(reply->is.job.is_last_incomplete, is_per_node && !reply->is.job.last_task_count);
     if (reply->is.job.last_task_count)
         assert_string_equal(reason_text(reply->is.job.last_reason).text, "1 of 4 nodes failed");
 }
@@ -522,12 +525,39 @@ static void job_listing_folds_the_last_run_of_each_job(void **state)
     scenario_end(sim);
 }
 
+static void copy_job(const struct control_reply *reply, void *context)
+{
+    if (reply->kind == CONTROL_REPLY_JOB)
+        *(struct control_job *)context = reply->is.job;
+}
+
+static void success_on_one_node_is_not_the_last_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, (struct sim_job){.work = {"for=1000", "spread=60000"}});
+    const struct control_request request = {
+        .kind = CONTROL_JOB, .job = "main/dump", .run = "", .folds_last = true};
+    size_t incomplete_count = 0;
+    scenario_until(sim, "2026-09-22 10:10:00");
+    for (size_t i = 0; i < 14; i++) {
+        struct control_job job = {0};
+        sim_run(sim, SECONDS(5));
+        scenario_request(sim->nodes[0], &request, copy_job, &job);
+        incomplete_count += job.is_last_incomplete;
+        if (job.last_status == LEDGER_OK && !job.is_last_incomplete)
+            assert_run(sim, LEDGER_OK, "4 of 4 nodes ok");
+    }
+    assert_in_range(incomplete_count, 1, 12);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(downstream_job_runs_once_after_the_last_node),
         cmocka_unit_test(one_failed_node_fails_the_run),
         cmocka_unit_test(job_listing_folds_the_last_run_of_each_job),
+        cmocka_unit_test(success_on_one_node_is_not_the_last_run),
         cmocka_unit_test(run_is_open_until_its_retries_end),
         cmocka_unit_test(offline_node_is_awaited_until_its_window_closes),
         cmocka_unit_test(summary_survives_a_restart_of_any_node),
