@@ -481,6 +481,7 @@ static void health(struct wire *wire, struct arena *arena, void *item)
     WIRE_NUMBER(wire, summary->last_status, 1);
     wire_bool(wire, &summary->is_outage);
     wire_bool(wire, &summary->has_hung_run);
+    WIRE_NUMBER(wire, summary->offline_failed_count, 2);
     wire_check(wire, summary->state <= HEALTH_PROBLEM && summary->last_status <= LEDGER_OK);
     wire_check(wire, summary->status < LEDGER_OK && !summary->status == !summary->bad_ms);
     arena_string(wire, arena, &health->problem);

@@ -64,6 +64,11 @@
     ROW(SUMMARY_DROPPED, OTHER, \
         "more than {limit:number} runs waited for their nodes' results, so the oldest may not have triggered " \
         "their downstream jobs; shorten --catch-up-within") \
+    ROW(FAILED_ON_OFFLINE_NODE, OTHER, \
+        "{outcome} on {node}, which is now offline; see `katydid runs {job:job} --node {node}`") \
+    ROW(HEALTH_REPORTS_DROPPED, OTHER, \
+        "more than {limit:number} health reports have arrived, so some jobs cause no alert; " \
+        "fix or pause the failing jobs that `katydid jobs` lists") \
     ROW(OVERDUE, OTHER, "overdue since {since:time}: {cause:reason}") \
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \

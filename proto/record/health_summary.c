@@ -32,6 +32,7 @@ bool health_merge(struct health_summary *into, const struct health_summary *from
         *into = *from;
     into->state = (uint8_t)MAX_OF(ours, theirs);
     into->good_ms = MAX_OF(into->good_ms, good_ms);
+    into->offline_failed_count = MAX_OF(into->offline_failed_count, other.offline_failed_count);
     into->has_hung_run |= other.has_hung_run;
     if (!into->retry_ms)
         into->retry_ms = other.retry_ms;

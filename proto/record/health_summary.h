@@ -23,8 +23,10 @@ struct health_summary {      // all times are wall times, or 0 if there is none
     // If the job is unhealthy, the time of the run that is affected, or 0 if none is yet. Otherwise the time
     // at which the latest run ended.
     int64_t since_ms;
-    int64_t last_ms;     // due time of the outcome to display
-    int64_t retry_ms;    // start time of the next retry
+    int64_t last_ms;  // due time of the outcome to display
+    int64_t retry_ms; // start time of the next retry
+    // For a job that runs on every node, the number of offline nodes whose last task failed
+    uint16_t offline_failed_count;
     uint8_t state;       // enum health_state
     uint8_t status;      // enum ledger_status of the latest failure
     uint8_t last_status; // enum ledger_status of the outcome to display

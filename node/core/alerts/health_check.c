@@ -1,5 +1,6 @@
 #include "node/core/alerts/health_check.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "crdt/table_job_merge.h"
@@ -74,13 +75,21 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     return true;
 }
 
-// Returns true if this node has lately dropped a run that downstream jobs waited for, and the job was not
-// edited since. Only a replica can know that, so it reports the problem whether or not it owns the job.
-static bool has_dropped_summary(const struct schedule *schedule, const struct job *job)
+// Finds something that this node has lately dropped at a limit: health reports, if the job is an alert
+// channel, or a run that downstream jobs waited for, unless the job was edited since. No other node can know
+// that, so this one reports the problem whether or not it owns the job. Returns its wall time, or 0 if there
+// is none.
+static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    const int64_t at_ms = job->outcomes.unsummarized_ms;
-    return at_ms > schedule->self->wall_ms - UNSUMMARIZED_MS &&
-           at_ms > stamp_wall_ms(job->row->active->stamp);
+    const int64_t at_ms = job->outcomes.unsummarized_ms, full_ms = schedule->sources->health.full_since_ms;
+    if (job->health.is_channel && full_ms) {
+        *ret = reason_make(REASON_HEALTH_REPORTS_DROPPED, (uint32_t)HEALTH_REPORT_COUNT_MAX);
+        return full_ms;
+    }
+    if (at_ms <= schedule->self->wall_ms - UNSUMMARIZED_MS || at_ms <= stamp_wall_ms(job->row->active->stamp))
+        return 0;
+    *ret = reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX);
+    return at_ms;
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of
@@ -166,6 +175,50 @@ static void check_runs(const struct schedule *schedule, const struct job *job,
     }
 }
 
+// --- offline nodes of a job that runs on every node ---
+
+bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
+                            const struct directory_node *node)
+{
+    const struct fleet *fleet = schedule->fleet;
+    return !node->is_revoked && fleet_is_offline(fleet, &node->id) &&
+           fleet_state_of(fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(fleet, node) &&
+           jobs_runs_on(schedule->jobs, job, &node->id);
+}
+
+// Adds the failures that offline nodes cannot report themselves. Only a replica does so, because any other
+// node may have missed a later success.
+static void check_offline_nodes(const struct schedule *schedule, const struct job *job,
+                                enum health_audience audience, struct health_check *ret)
+{
+    struct health_summary *summary = &ret->summary;
+    const struct job_node_outcomes *latest = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < job->outcomes.node_count; i++) {
+        const struct job_node_outcomes *each = &job->outcomes.nodes[i];
+        const struct directory_node *node = each->failure.due_ms > each->good_ms
+                                                ? directory_find(&schedule->self->directory, &each->node)
+                                                : NULL;
+        if (!node || !health_is_node_offline(schedule, job, node))
+            continue;
+        count++;
+        if (!latest || each->failure.due_ms > latest->failure.due_ms)
+            latest = each;
+    }
+    if (!latest || !owner_is_replica(schedule->jobs, job))
+        return;
+    summary->offline_failed_count = (uint16_t)MIN_OF(count, (size_t)UINT16_MAX);
+    if (audience == HEALTH_FOR_METRICS || summary->state >= HEALTH_FAILED)
+        return;
+    summary->state = HEALTH_FAILED;
+    summary->bad_ms = summary->since_ms = summary->last_ms = latest->failure.due_ms;
+    summary->status = summary->last_status = (uint8_t)latest->failure.status;
+    summary->good_ms = latest->good_ms;
+    summary->is_outage = false;
+    ret->problem = reason_make(REASON_FAILED_ON_OFFLINE_NODE, ledger_status_text(latest->failure.status),
+                               fleet_node_name(schedule->fleet, &latest->node), job->name);
+}
+
 // --- the decision ---
 
 // Returns the time since which this node would have received all of the job's records if it is a replica: the
@@ -204,7 +257,7 @@ static void check_as_witness(const struct schedule *schedule, const struct job *
         ret->summary.state = HEALTH_UNKNOWN;
 }
 
-void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
+static void check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
                       struct health_check *ret)
 {
     struct health_summary *summary = &ret->summary;
@@ -223,11 +276,11 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
                                              reason_code(ret->problem.packed) == REASON_EARLIER_RUNS_UNKNOWN);
         return;
     }
-    if (!job->spec.is_paused && has_dropped_summary(schedule, job)) {
+    const int64_t dropped_ms = job->spec.is_paused ? 0 : find_dropped(schedule, job, &ret->problem);
+    if (dropped_ms) {
         summary->state = HEALTH_PROBLEM;
-        summary->since_ms = job->outcomes.unsummarized_ms;
+        summary->since_ms = dropped_ms;
         summary->is_outage = false;
-        ret->problem = reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX);
         return;
     }
     if (job->spec.is_paused)
@@ -248,6 +301,14 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
         summary->since_ms = job->health.problem_ms;
         summary->is_outage = false;
     }
+}
+
+void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
+                      struct health_check *ret)
+{
+    check_job(schedule, job, audience, ret);
+    if (job->spec.is_per_node && !job->spec.is_paused && audience != HEALTH_FOR_ALERTS)
+        check_offline_nodes(schedule, job, audience, ret);
 }
 
 struct message_health health_check_message(const struct job *job, const struct health_summary *summary)

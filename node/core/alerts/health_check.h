@@ -11,6 +11,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
 
+struct directory_node;
 struct job;
 struct schedule;
 
@@ -23,13 +24,14 @@ enum health_audience {
     // node.
     HEALTH_FOR_ALERTS,
     // Metrics. Like HEALTH_FOR_PEER, but a replica also reports old failures, for the case that the owner is
-    // offline. The owner's report refutes them otherwise.
+    // offline. The owner's report refutes them otherwise. Failures on offline nodes are only counted, and do
+    // not change the state.
     HEALTH_FOR_METRICS,
 };
 
 struct health_check {
     struct health_summary summary;
-    struct reason problem; // why the job cannot run or is overdue; empty if neither
+    struct reason problem; // why the job cannot run, is overdue or has failed on an offline node; or empty
 };
 
 // Computes the health of a job that is not deleted.
@@ -39,5 +41,8 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
 struct message_health health_check_message(const struct job *job, const struct health_summary *summary);
 // Returns true if this node owns the job, or writes its skip records because no node can own it.
 bool health_is_responsible(const struct job *job);
+// Returns true if the node is offline, but still belongs to the fleet and matches the job.
+bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
+                            const struct directory_node *node);
 
 #endif

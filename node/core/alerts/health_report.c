@@ -1,5 +1,7 @@
 #include "node/core/alerts/health_report.h"
 
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
@@ -56,6 +58,7 @@ static void start_query(struct schedule *schedule, const struct effect_query *qu
     struct health_query *reading = APPEND(health->queries, health->query_count, health->query_capacity);
     reading->query = query->query;
     reading->is_recall = query->kind == EFFECT_QUERY_LATEST;
+    reading->is_of_other_node = !node_id_is_zero(&query->target) && !is_self(schedule, &query->target);
     snprintf(reading->job, sizeof reading->job, "%s", query->job);
     outbox_query(&schedule->self->outbox, query);
 }
@@ -92,6 +95,10 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
     if (row_occurrence(row)->incarnation != job->incarnation ||
         row_last_due_ms(row) > schedule->self->wall_ms)
         return;
+    if (directory_find(&schedule->self->directory, &row->signer))
+        outcomes_add_node_row(schedule->jobs, row);
+    if (reading->is_of_other_node)
+        return;
     if (row->kind == EVENT_ROW_RESULT)
         outcomes_add_result(schedule->jobs, job, result);
     else
@@ -108,7 +115,7 @@ void health_report_rows_done(struct schedule *schedule, uint64_t query)
     const struct health_query *reading = find_query(health, query);
     if (!reading)
         return;
-    struct job *job = jobs_find(schedule->jobs, reading->job);
+    struct job *job = reading->is_of_other_node ? NULL : jobs_find(schedule->jobs, reading->job);
     if (job && reading->is_recall)
         job->health.metrics_read = job->health.metrics_queried;
     else if (job)
@@ -185,19 +192,50 @@ void health_report_tick(struct schedule *schedule)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
 }
 
+static void recall(struct schedule *schedule, const struct job *job, struct node_id target)
+{
+    start_query(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
+                                                 .kind = EFFECT_QUERY_LATEST,
+                                                 .job = job->name,
+                                                 .target = target,
+                                                 .until_ms = schedule->self->wall_ms,
+                                                 .limit = RECALL_COUNT});
+}
+
 bool health_report_load(struct schedule *schedule, struct job *job)
 {
     struct job_health *own = &job->health;
     if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->metrics_read;
     own->metrics_queried = true;
-    start_query(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
-                                                 .kind = EFFECT_QUERY_LATEST,
-                                                 .job = job->name,
-                                                 .target = jobs_target(schedule->jobs, job),
-                                                 .until_ms = schedule->self->wall_ms,
-                                                 .limit = RECALL_COUNT});
+    recall(schedule, job, jobs_target(schedule->jobs, job));
     return false;
+}
+
+// Reads the latest outcomes of the offline nodes of a job that runs on every node, because they may be older
+// than what was loaded at the start. Looks for such nodes after each change of the membership, and once a
+// minute.
+static void recall_offline_nodes(struct schedule *schedule, struct job *job)
+{
+    const struct self *self = schedule->self;
+    const struct health *health = &schedule->sources->health;
+    const int64_t booted_ms = self->wall_ms - (int64_t)(self->now_ms - self->booted_ms);
+    if (!job->row || !job->spec.is_per_node || health->view_ms == self->now_ms ||
+        (job->health.recall_ms > health->view_ms && self->now_ms - job->health.recall_ms < HEALTH_REPEAT_MS))
+        return;
+    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
+        const struct job_node_outcomes *known = outcomes_find_node(job, &node->id);
+        if ((known && (known->is_recalled || known->good_ms > booted_ms)) ||
+            !health_is_node_offline(schedule, job, node))
+            continue;
+        if (!owner_is_replica(schedule->jobs, job))
+            break;
+        if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
+            return;
+        outcomes_set_recalled(job, &node->id);
+        recall(schedule, job, node->id);
+    }
+    job->health.recall_ms = self->now_ms;
 }
 
 // Returns true if the job is due for a check in this tick. A check may decode the definition or rank the
@@ -261,6 +299,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     // Skip records may have pushed a failure out of the history that was loaded at the start.
     if (job->outcomes.last.status == LEDGER_SKIPPED && !job->outcomes.good_ms && is_responsible(job))
         (void)health_report_load(schedule, job);
+    recall_offline_nodes(schedule, job);
     if (!health->channel_count || !job->row || job->spec.is_paused)
         return;
     if (health_is_responsible(job))

@@ -51,6 +51,14 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
+static void note_dropped(struct trigger_sources *sources)
+{
+    struct health *health = &sources->health;
+    health->dropped_ms = sources->self->now_ms;
+    if (!health->full_since_ms)
+        health->full_since_ms = sources->self->wall_ms;
+}
+
 void health_receive(struct trigger_sources *sources, const struct node_id *from,
                     const struct message_health *message)
 {
@@ -80,6 +88,8 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
         health->reports[at] = report;
     else if (summary->state != HEALTH_UNKNOWN && health->report_count < HEALTH_REPORT_COUNT_MAX)
         *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
+    else if (summary->state != HEALTH_UNKNOWN)
+        note_dropped(sources);
 }
 
 void health_expire(struct trigger_sources *sources)
@@ -90,4 +100,6 @@ void health_expire(struct trigger_sources *sources)
         if (sources->self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS)
             health->reports[kept++] = health->reports[i];
     health->report_count = kept;
+    if (sources->self->now_ms - health->dropped_ms >= HEALTH_KEEP_MS)
+        health->full_since_ms = 0;
 }

@@ -27,7 +27,8 @@ struct health_report {
 
 struct health_query { // a disk query in progress
     uint64_t query;
-    bool is_recall; // true if the query looks for the job's last success and failure, however old
+    bool is_recall;        // true if the query looks for the job's last success and failure, however old
+    bool is_of_other_node; // the query is about the tasks of an offline node
     char job[NAME_JOB_SIZE];
 };
 
@@ -36,6 +37,10 @@ struct health {
     size_t channel_count, channel_capacity;
     struct health_report *reports; // owned, sorted by subject, then by `from`
     size_t report_count, report_capacity;
+    // Wall time since which reports are dropped for lack of space, or 0 if none was for HEALTH_KEEP_MS. Until
+    // then every channel has a problem (alerts/health_check.h).
+    int64_t full_since_ms;
+    uint64_t dropped_ms; // monotonic time at which a report was last dropped
 
     // The remaining fields are used by alerts/health_report.h.
     struct health_query *queries; // owned

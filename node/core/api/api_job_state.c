@@ -20,7 +20,7 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job,
     // A problem that this node sees for itself is not replaced, except by a circuit breaker's pause, of which
     // only the owner knows. A pause that the sender had not seen yet excuses any run.
     const bool keeps_own =
-        job->spec.is_paused || summary->state == HEALTH_ASLEEP ||
+        job->spec.is_paused || (summary->state == HEALTH_ASLEEP && !reported.offline_failed_count) ||
         (summary->state == HEALTH_PROBLEM && reason_code(job->reported.problem) != REASON_SELF_PAUSED);
     if (keeps_own)
         reported.state = HEALTH_UNKNOWN;

@@ -113,6 +113,9 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
         entry->failing_count = health_is_bad(entry->summary.state) && !entry->is_owed;
         return;
     }
+    if (summary->state == HEALTH_UNKNOWN &&
+        summary->offline_failed_count) // a replica that does not run the job
+        return;
     const bool is_of_other_node = summary->state == HEALTH_OVERDUE && summary->is_outage;
     entry->is_owed |= is_of_other_node;
     uint16_t *count =
@@ -243,9 +246,13 @@ static void reply_job_status(struct api *api, const struct answer *answer, const
     out->offline_count = api_count_offline(api, job);
     if (out->is_reported) {
         out->healthy_count = report->healthy_count;
-        out->failing_count = report->failing_count;
-        const uint32_t owed_count = out->is_per_node ? MAX_OF(out->offline_count, 1U) : 1;
-        out->failing = report->failing_count + (report->is_owed ? owed_count : 0);
+        // An offline node whose last task failed counts as failing instead of offline.
+        const uint32_t failed_count =
+            MIN_OF((uint32_t)report->summary.offline_failed_count, out->offline_count);
+        const uint32_t owed_count = MAX_OF(out->offline_count, 1U) - failed_count;
+        out->offline_count -= failed_count;
+        out->failing_count = report->failing_count + failed_count;
+        out->failing = out->failing_count + (report->is_owed ? owed_count : 0);
         out->last_success_ms = report->good_ms;
         out->last_failure_ms = report->summary.bad_ms;
         out->last_failure = (enum ledger_status)report->summary.status;

@@ -328,12 +328,15 @@ static void find_unanswered(const struct api *api, uint64_t since_ms, struct fou
 // recover. For any other problem, the fix is to edit the job.
 static bool has_next_step(const char *problem)
 {
-    static const enum reason_code CODES[] = {
-        REASON_SELF_PAUSED,          REASON_SIGNER_REVOKED,   REASON_SIGNER_EXPIRED,
-        REASON_SIGNER_POSTDATED,     REASON_OWNER_TOO_OLD,    REASON_SEE_RUNS,
-        REASON_EARLIER_RUNS_UNKNOWN, REASON_NODE_OFFLINE,     REASON_NODE_NOT_SEEN,
-        REASON_NODE_DRAINED,         REASON_NODE_DISK_FULL,   REASON_NODE_UNAVAILABLE,
-        REASON_NODE_CLOCK_UNTRUSTED, REASON_NODE_UNREACHABLE, REASON_GROUP_BLOCKED};
+    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,           REASON_SIGNER_REVOKED,
+                                             REASON_SIGNER_EXPIRED,        REASON_SIGNER_POSTDATED,
+                                             REASON_OWNER_TOO_OLD,         REASON_SEE_RUNS,
+                                             REASON_EARLIER_RUNS_UNKNOWN,  REASON_NODE_OFFLINE,
+                                             REASON_NODE_NOT_SEEN,         REASON_NODE_DRAINED,
+                                             REASON_NODE_DISK_FULL,        REASON_NODE_UNAVAILABLE,
+                                             REASON_NODE_CLOCK_UNTRUSTED,  REASON_NODE_UNREACHABLE,
+                                             REASON_GROUP_BLOCKED,         REASON_FAILED_ON_OFFLINE_NODE,
+                                             REASON_HEALTH_REPORTS_DROPPED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;
@@ -382,7 +385,8 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct found *
             continue;
         const struct api_job_state state = api_job_state(api, job, query);
         const enum health_state health = state.health.summary.state;
-        if (health == HEALTH_FAILED)
+        if (health == HEALTH_FAILED &&
+            reason_code(state.health.problem.packed) != REASON_FAILED_ON_OFFLINE_NODE)
             add_failure(job, &state.health.summary, found);
         if (health == HEALTH_FAILED ? state.health.problem.packed[0] != 0 : health_is_bad(health))
             *APPEND(others, count, capacity) = job;

@@ -11,6 +11,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
@@ -409,8 +410,10 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         !(is_member ? is_near(ingest, row_last_due_ms(row)) : is_expelled_history(ingest, row)))
         return;
     retired_apply_cursor(ingest, row);
-    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP))
+    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
         completions_add(ingest->sources, row);
+        outcomes_add_node_row(ingest->jobs, row);
+    }
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     if (row->kind == EVENT_ROW_CURSOR)

@@ -1,9 +1,12 @@
 #include "node/core/job/job_outcomes.h"
 
+#include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 #include <stdlib.h>
@@ -16,6 +19,7 @@ enum {
 void outcomes_reset(struct job *job)
 {
     free(job->outcomes.skips.reason);
+    free(job->outcomes.nodes);
     job->outcomes = (struct job_outcomes){0};
 }
 
@@ -34,6 +38,17 @@ bool outcomes_is_outage(const char *reason)
     }
 }
 
+static bool is_of_outage(enum ledger_status status, const char *reason)
+{
+    return ledger_status_is(status, LEDGER_IS_NOT_RUN) && outcomes_is_outage(reason);
+}
+
+static void update_failure(struct job_last *bad, enum ledger_status status, int64_t due_ms)
+{
+    if (due_ms > bad->due_ms || (due_ms == bad->due_ms && status > bad->status))
+        *bad = (struct job_last){due_ms, status};
+}
+
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason)
 {
     struct job_outcomes *outcomes = &job->outcomes;
@@ -42,12 +57,11 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
         outcomes->good_ms = MAX_OF(outcomes->good_ms, due_ms);
     if (!ledger_status_is(status, LEDGER_IS_PROBLEM))
         return;
-    const bool is_outage = ledger_status_is(status, LEDGER_IS_NOT_RUN) && outcomes_is_outage(reason);
-    struct job_last *bad = is_outage ? &outcomes->outage : &outcomes->failure;
+    struct job_last *bad = is_of_outage(status, reason) ? &outcomes->outage : &outcomes->failure;
     const bool stays_blocked =
         status == LEDGER_BLOCKED && bad->status == status && bad->due_ms > outcomes->good_ms;
-    if (!stays_blocked && (due_ms > bad->due_ms || (due_ms == bad->due_ms && status > bad->status)))
-        *bad = (struct job_last){due_ms, status};
+    if (!stays_blocked)
+        update_failure(bad, status, due_ms);
 }
 
 void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job)
@@ -127,6 +141,14 @@ static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_st
         outcomes->old_failure_ms = jobs->self->now_ms;
 }
 
+// Returns the time by which the last run of the result is ordered.
+static int64_t result_time_ms(const struct ledger_result *result)
+{
+    if (hash_is_zero(&result->occurrence.cause))
+        return ledger_result_due_ms(result, result->count - 1);
+    return result->started_ms ? result->started_ms : result->ended_ms;
+}
+
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
     struct job_outcomes *outcomes = &job->outcomes;
@@ -134,9 +156,7 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         return;
     const uint32_t last = result->count - 1;
     const int64_t ended_ms = MIN_OF(ledger_result_ended_ms(result, last), jobs->self->wall_ms + AHEAD_MS);
-    const int64_t due_ms = hash_is_zero(&result->occurrence.cause) ? ledger_result_due_ms(result, last)
-                           : result->started_ms                    ? result->started_ms
-                                                                   : result->ended_ms;
+    const int64_t due_ms = result_time_ms(result);
     const bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
     for (uint32_t i = 0; has_duration && i < result->count; i++) {
         int64_t end_ms = ledger_result_ended_ms(result, i);
@@ -177,4 +197,55 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
         MIN_OF(MAX_OF(last_ms, skip->count == 1 ? skip->at_ms : 0), jobs->self->wall_ms + AHEAD_MS);
     if (skip->status == LEDGER_SKIPPED && skip->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
         add_skipped(&job->outcomes, skip->count == 1 ? skipped_ms : first_ms, skipped_ms, skip->reason);
+}
+
+// --- other nodes' tasks ---
+
+const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node)
+{
+    size_t at;
+    return sorted_find(SORTED(job->outcomes.nodes, job->outcomes.node_count, sorted_by_node), node, &at)
+               ? &job->outcomes.nodes[at]
+               : NULL;
+}
+
+static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    size_t at;
+    if (!sorted_find(SORTED(outcomes->nodes, outcomes->node_count, sorted_by_node), node, &at))
+        *SORTED_INSERT(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, at) =
+            (struct job_node_outcomes){.node = *node};
+    assert(outcomes->nodes);
+    return &outcomes->nodes[at];
+}
+
+void outcomes_set_recalled(struct job *job, const struct node_id *node)
+{
+    get_node(job, node)->is_recalled = true;
+}
+
+void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    if (!node_id_equal(&of->target, &row->signer) || node_id_equal(&row->signer, &jobs->self->id))
+        return;
+    struct job *job = jobs_find(jobs, of->job);
+    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != of->incarnation)
+        return;
+    const bool is_result = row->kind == EVENT_ROW_RESULT;
+    const enum ledger_status status = row_status(row);
+    const int64_t due_ms = is_result                  ? result_time_ms(&row->is.result)
+                           : hash_is_zero(&of->cause) ? row->is.skip.last_due_ms
+                                                      : row->is.skip.at_ms;
+    if (due_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready)
+        return;
+    struct job_node_outcomes *node = get_node(job, &row->signer);
+    if (status == LEDGER_OK)
+        node->good_ms = MAX_OF(node->good_ms, due_ms);
+    if (!ledger_status_is(status, LEDGER_IS_PROBLEM) ||
+        is_of_outage(status, is_result ? row->is.result.reason : row->is.skip.reason) ||
+        (is_result && !run_result_is_final(jobs_definition(jobs, job), &row->is.result)))
+        return;
+    update_failure(&node->failure, status, due_ms);
 }

@@ -55,6 +55,7 @@ static void job_free(struct job *job)
     jobs_clear_problem(job);
     free(job->reported.problem);
     free(job->outcomes.skips.reason);
+    free(job->outcomes.nodes);
     free(job->path_warning);
     free(job->takeover.peers);
     free(job->takeover.early);

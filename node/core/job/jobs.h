@@ -238,6 +238,13 @@ struct job_skips { // the runs that were skipped against the operator's intent s
     char *reason;              // owned; why the last one was skipped
 };
 
+struct job_node_outcomes {   // another node's tasks of a job that runs on every node
+    struct node_id node;     // must be first, for sorted_by_node
+    struct job_last failure; // the latest failure that was not caused by being offline
+    int64_t good_ms;         // due time of the latest success, or 0 if unknown
+    bool is_recalled;        // the node's latest outcomes were requested from disk
+};
+
 // Summary of the results and skip records that this node has seen. Written by job_outcomes.c.
 struct job_outcomes {
     struct job_last last;
@@ -249,6 +256,8 @@ struct job_outcomes {
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
     int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
     struct job_skips skips;
+    struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
+    size_t node_count, node_capacity;
     struct estimate estimate; // estimated duration of a run
 };
 
@@ -264,6 +273,7 @@ struct job_health {
     int64_t bad_ms;        // due time of the latest failure when the job was last checked
     int64_t open_ms;       // `since_ms` of the reported trouble until a later run has ended, otherwise 0
     int64_t problem_ms;    // wall time at which this node noticed the job's current problem, or 0
+    uint64_t recall_ms;    // monotonic time at which the outcomes of offline nodes were last requested
     uint8_t state, status; // enum health_state and enum ledger_status in the last report
     uint8_t wait_s;        // seconds to wait for further results before reporting
     bool is_channel;       // the job is an alert channel (alerts/alert_trigger.h)

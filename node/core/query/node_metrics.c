@@ -133,10 +133,14 @@ static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
         walk->held_count += reports;
         return;
     }
-    if (reports) {
+    if (reports || (job->row && job->outcomes.node_count)) {
         struct health_check check;
         health_check_job(ingest->schedule, job, HEALTH_FOR_METRICS, &check);
-        walk->items[walk->count++] = health_check_message(job, &check.summary);
+        if (!reports) // a replica that does not run the job speaks only for its offline nodes
+            check.summary =
+                (struct health_summary){.offline_failed_count = check.summary.offline_failed_count};
+        if (reports || check.summary.offline_failed_count)
+            walk->items[walk->count++] = health_check_message(job, &check.summary);
     }
     walk->passed = job;
 }

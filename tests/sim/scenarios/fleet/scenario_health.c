@@ -520,6 +520,29 @@ static void node_that_may_sleep_is_reported_only_for_real_failures(void **state)
     scenario_end(sim);
 }
 
+static void dropped_reports_are_in_status(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "backup", .every_ms = HOURS(24)});
+    sim_run(sim, SECONDS(10));
+    const struct message_health report = {
+        .job = "main/backup", .incarnation = 1, .summary.state = HEALTH_OK, .problem = ""};
+    for (uint32_t i = 1; i <= HEALTH_REPORT_COUNT_MAX + 1; i++) {
+        if (i == HEALTH_REPORT_COUNT_MAX + 1)
+            assert_int_equal(ask(sim->nodes[1], "phone", CONTROL_STATUS).problem_count, 0);
+        health_receive(&sim->nodes[0]->core->sources, &(struct node_id){{(uint8_t)(i >> 8), (uint8_t)i}},
+                       &report);
+    }
+    for (size_t i = 0; i < 2; i++)
+        assert_true(ask(sim->nodes[i], "phone", CONTROL_STATUS).is_named);
+    assert_non_null(
+        reason_find(ask(sim->nodes[1], "phone", CONTROL_JOBS).problem.packed, REASON_HEALTH_REPORTS_DROPPED));
+    sim_run(sim, HEALTH_KEEP_MS + SECONDS(5));
+    assert_int_equal(ask(sim->nodes[1], "phone", CONTROL_STATUS).problem_count, 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -535,6 +558,7 @@ int main(void)
         cmocka_unit_test(join_whose_other_upstream_never_runs_is_overdue),
         cmocka_unit_test(replicas_report_an_owner_that_does_nothing),
         cmocka_unit_test(pending_retry_is_shown_and_is_no_failure),
+        cmocka_unit_test(dropped_reports_are_in_status),
         cmocka_unit_test(skipped_run_does_not_hide_a_failure),
         cmocka_unit_test(healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts),
         cmocka_unit_test(node_with_many_jobs_causes_one_alert_and_one_on_return),

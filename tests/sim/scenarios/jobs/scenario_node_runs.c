@@ -481,6 +481,78 @@ static void wider_selector_creates_no_past(void **state)
     scenario_end(sim);
 }
 
+static void find_failing(const struct control_reply *reply, void *context)
+{
+    if (reply->kind == CONTROL_REPLY_HEALTH && strcmp(reply->is.health.job, "main/dump") == 0)
+        *(uint32_t *)context = reply->is.health.failing_count;
+}
+
+// Asserts that status and metrics on every node that is up show `count` nodes on which `dump` has failed.
+static void assert_failing(struct sim *sim, uint32_t count)
+{
+    for (size_t i = 0; i < sim->node_count; i++) {
+        uint32_t failing_count = 0;
+        if (!sim->nodes[i]->core)
+            continue;
+        assert_int_equal(is_in_status(sim->nodes[i], "main/dump"), count > 0);
+        scenario_request(sim->nodes[i],
+                         &(struct control_request){.kind = CONTROL_METRICS, .job = "", .run = ""},
+                         find_failing, &failing_count);
+        assert_int_equal(failing_count, count);
+    }
+}
+
+// The node may sleep, so the job never becomes overdue on it.
+static struct sim *begin_with_failed_offline_node(uint64_t seed)
+{
+    struct sim *sim = begin(seed, (struct sim_job){.work = {"for=1000", "failing-node=3"}});
+    scenario_allow_sleep(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 10:11:00");
+    assert_failing(sim, 1);
+    sim_node_kill(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 10:13:00");
+    assert_failing(sim, 1);
+    return sim;
+}
+
+static void failure_of_an_offline_node_stays_until_it_succeeds(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_failed_offline_node(2);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
+    scenario_until(sim, "2026-09-22 23:01:00"); // the failure is now too old to be loaded at a start
+    for (size_t i = 0; i < 4; i++)
+        if (i != 2) {
+            sim_node_kill(sim->nodes[i]);
+            sim_node_start(sim->nodes[i]);
+        }
+    scenario_until(sim, "2026-09-22 23:05:00");
+    assert_failing(sim, 1);
+    sim_node_start(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 23:11:00");
+    assert_failing(sim, 0);
+    sim_node_kill(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 23:14:00");
+    assert_failing(sim, 0);
+    scenario_end(sim);
+}
+
+static void failure_of_an_offline_node_ends_when_it_no_longer_matches(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_failed_offline_node(3);
+    set_label(sim->nodes[0], 2, &SENSOR);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
+                                                     .every_ms = MINUTES(10),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .where = {&SENSOR, 1}});
+    sim_run(sim, SECONDS(10));
+    assert_failing(sim, 0);
+    scenario_end(sim);
+}
+
 static void count_folded(const struct control_reply *reply, void *context)
 {
     struct report *report = context;
@@ -558,6 +630,8 @@ int main(void)
         cmocka_unit_test(one_failed_node_fails_the_run),
         cmocka_unit_test(job_listing_folds_the_last_run_of_each_job),
         cmocka_unit_test(success_on_one_node_is_not_the_last_run),
+        cmocka_unit_test(failure_of_an_offline_node_stays_until_it_succeeds),
+        cmocka_unit_test(failure_of_an_offline_node_ends_when_it_no_longer_matches),
         cmocka_unit_test(run_is_open_until_its_retries_end),
         cmocka_unit_test(offline_node_is_awaited_until_its_window_closes),
         cmocka_unit_test(summary_survives_a_restart_of_any_node),
