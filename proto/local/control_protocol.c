@@ -468,6 +468,12 @@ static const struct codec_record REPLY = {
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
 
+bool control_run_is_retry(const struct control_run *run)
+{
+    return run->trigger == UINT16_MAX && !ledger_root_is_zero(&run->root) &&
+           !hash_equal(&run->root.cause, &run->cause);
+}
+
 int64_t control_run_took_ms(const struct control_run *run)
 {
     if (run->started_ms <= 0 || run->ended_ms <= 0 || run->count > 1)

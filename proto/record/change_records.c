@@ -102,6 +102,8 @@ static bool is_context(const char *entry)
     static const char *const NAMES[] = {"KATYDID_DUE=",
                                         "KATYDID_EVENT=",
                                         "KATYDID_EVENT_FROM=",
+                                        "KATYDID_MEMBER=",
+                                        "KATYDID_MEMBER_CHANGE=",
                                         "KATYDID_UPSTREAM_JOB=",
                                         "KATYDID_UPSTREAM_OUTCOME=",
                                         "KATYDID_UPSTREAM_RUNS=",

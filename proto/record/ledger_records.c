@@ -321,6 +321,7 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_INSTANT(6, struct ledger_skip, at_ms),
     CODEC_INSTANT(210, struct ledger_skip, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
+    CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),
                                          .read = ledger_check_skip};

@@ -115,8 +115,8 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     int32_t exit_code;   // -1 if the command did not exit normally
     int32_t signal;      // signal that ended the command, or 0
     struct bytes values; // for downstream jobs (step_values.h); empty if the result covers several runs
-    // If the run did not succeed, the signed event or run request that caused it. That record expires, but
-    // `katydid retry` needs it.
+    // If the run did not succeed, the signed event or run request, or the member change, that caused it.
+    // The cause expires, but `katydid retry` needs it.
     struct bytes cause_record;
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output
@@ -152,6 +152,7 @@ struct ledger_skip {
     enum ledger_status status;
     const char *reason; // packed (proto/reason/reason.h)
     int64_t at_ms;
+    struct bytes cause_record; // as in struct ledger_result
 };
 
 // Record kind 0x44: states that all due times of a trigger up to a given time have been assigned to a node or

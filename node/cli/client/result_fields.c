@@ -7,6 +7,19 @@
 
 enum { RECORD_RUN_COUNT = 32 }; // runs whose records are fetched to find those of one run
 
+static struct bytes field_of_result(const struct ledger_result *result, const struct result_query *query)
+{
+    if (query->run)
+        return run_id_equal(&result->run, query->run) ? result->values : (struct bytes){0};
+    return hash_equal(&result->occurrence.cause, query->cause) ? result->cause_record : (struct bytes){0};
+}
+
+static struct bytes field_of_skip(const struct ledger_skip *skip, const struct result_query *query)
+{
+    return !query->run && hash_equal(&skip->occurrence.cause, query->cause) ? skip->cause_record
+                                                                            : (struct bytes){0};
+}
+
 struct bytes result_fetch_field(struct client *client, const struct result_query *query, struct arena *arena)
 {
     struct control_reply reply;
@@ -19,17 +32,17 @@ struct bytes result_fetch_field(struct client *client, const struct result_query
         CLEANUP(arena_deinit) struct arena scratch = {0};
         struct envelope envelope;
         struct row_list list;
-        if (envelope_parse(reply.is.record, &envelope) || envelope.kind != ENVELOPE_RESULT ||
+        if (found.size || envelope_parse(reply.is.record, &envelope) ||
+            (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_SKIP) ||
             row_list_decode(&envelope, &scratch, &list))
             continue;
-        for (const struct ledger_result *result = list.results; result < list.results + list.count;
-             result++) {
-            const struct bytes field = query->run ? result->values : result->cause_record;
-            if (found.size || !field.size ||
-                !(query->run ? run_id_equal(&result->run, query->run)
-                             : hash_equal(&result->occurrence.cause, query->cause)))
-                continue;
-            found = bytes_of(memcpy(arena_alloc(arena, field.size, 1), field.data, field.size), field.size);
+        for (size_t i = 0; i < list.count && !found.size; i++) {
+            const struct bytes field = envelope.kind == ENVELOPE_RESULT
+                                           ? field_of_result(&list.results[i], query)
+                                           : field_of_skip(&list.skips[i], query);
+            if (field.size)
+                found =
+                    bytes_of(memcpy(arena_alloc(arena, field.size, 1), field.data, field.size), field.size);
         }
     }
     return found;

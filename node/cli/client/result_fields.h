@@ -1,4 +1,4 @@
-// result_fields.h - fetches the fields of a stored result that the run history does not list.
+// result_fields.h - fetches the fields of a result or skip record that the run history does not list.
 #ifndef NODE_CLI_CLIENT_RESULT_FIELDS_H
 #define NODE_CLI_CLIENT_RESULT_FIELDS_H
 
@@ -8,7 +8,7 @@ struct result_query { // set one of `run` and `cause`
     const char *job;
     int64_t listed_ms;        // the time under which the history lists the run, or slightly later
     const struct run_id *run; // asks for the values that this attempt wrote (proto/record/step_values.h)
-    const struct hash *cause; // asks for the event or run request behind the run with this cause
+    const struct hash *cause; // asks for the event, run request or member change of the run with this cause
 };
 
 // Returns the field, copied to `arena`. It is empty if the run has none or the query fails.

@@ -21,8 +21,10 @@ static void reset_items(struct ledger_writer *writer)
         free((uint32_t *)(uintptr_t)writer->results[i].late_ms);
         free((uint32_t *)(uintptr_t)writer->results[i].took_ms);
     }
-    for (size_t i = 0; i < writer->skip_count; i++)
+    for (size_t i = 0; i < writer->skip_count; i++) {
         free((char *)(uintptr_t)writer->skips[i].reason);
+        free((uint8_t *)(uintptr_t)writer->skips[i].cause_record.data);
+    }
     writer->claim_count = writer->result_count = writer->skip_count = writer->cursor_count = 0;
 }
 
@@ -95,6 +97,8 @@ void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *s
         APPEND(ledger->writer.skips, ledger->writer.skip_count, ledger->writer.skip_capacity);
     *kept = *skip;
     kept->reason = base_copy_text(skip->reason);
+    kept->cause_record.data =
+        skip->cause_record.size ? base_copy(skip->cause_record.data, skip->cause_record.size) : NULL;
 }
 
 void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)

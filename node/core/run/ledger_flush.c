@@ -42,7 +42,8 @@ static const char *job_at(const struct batch *batch, size_t index)
 }
 
 // Returns how many items, from the start of the batch, fit in one record. A record goes to the replicas of
-// all jobs that it mentions, and the number of recipients is limited. So is the size of its results' values.
+// all jobs that it mentions, and the number of recipients is limited. So is the size of its values and
+// causes.
 static size_t count_fitting(struct runs *runs, const struct batch *batch)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX], own[REPLICATION_HOLDER_MAX];
@@ -53,6 +54,8 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
         if (batch->kind == ENVELOPE_RESULT)
             values_size +=
                 batch->items.results[count].values.size + batch->items.results[count].cause_record.size;
+        else if (batch->kind == ENVELOPE_SKIP)
+            values_size += batch->items.skips[count].cause_record.size;
         if (count && values_size > LIMIT_VALUES_SIZE_MAX)
             return count;
         if (strcmp(job, last) == 0)

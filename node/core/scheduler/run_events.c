@@ -108,8 +108,7 @@ static void keep_cause_record(const struct schedule *schedule, struct run *run)
     if (run->cause_record.size)
         return;
     const struct bytes record = cause_find_record(schedule->sources, &run->key);
-    if (record.size <= LIMIT_CAUSE_RECORD_SIZE_MAX)
-        buffer_add(&run->cause_record, record.data, record.size);
+    buffer_add(&run->cause_record, record.data, record.size);
 }
 
 // Writes the run's result and frees `run`.
@@ -192,6 +191,7 @@ static void report_abandoned(struct schedule *schedule, const struct run *run, s
                                          .attempt = run->attempt,
                                          .status = LEDGER_LOST,
                                          .reason = REASON_CONST(OWNER_CHANGED),
+                                         .cause_record = cause_find_record(schedule->sources, &run->key),
                                          .ended_ms = schedule->self->wall_ms,
                                          .exit_code = -1,
                                          .count = 1,

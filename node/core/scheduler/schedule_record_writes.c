@@ -111,6 +111,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     struct ledger_result result = *fields;
     result.occurrence = jobs_occurrence(job, &due->key);
     result.root = cause_root(schedule->sources, job, &due->key);
+    result.cause_record = cause_find_record(schedule->sources, &due->key);
     result.run = attempt->run;
     result.attempt = attempt->number;
     result.ended_ms = MAX_OF(fields->ended_ms, schedule->self->wall_ms);
@@ -172,6 +173,10 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     record.last_due_ms = key->due_ms;
     record.at_ms = schedule->self->wall_ms;
     record.count = 1;
+    // A range has no single cause. Throttled events may be very many, and another event has run in their
+    // place.
+    if (!step_ms && reason_code(record.reason) != REASON_EVENT_THROTTLED)
+        record.cause_record = cause_find_record(schedule->sources, key);
     ledger_writer_apply_skip(schedule->jobs, job, &record);
     subscriptions_skip(&schedule->answers->watch, job, &record);
     coalesce_skip(schedule->runs, &record, step_ms);

@@ -11,8 +11,8 @@
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
-//     retry   KATYDID_DUE and the variables of `event`, `after` and `file`, as the repeated run had them;
-//             KATYDID_BOOT of the present boot
+//     retry   KATYDID_DUE and the variables of `event`, `member`, `after` and `file`, as the repeated run
+//             had them; KATYDID_BOOT of the present boot
 //     member  KATYDID_MEMBER         the node's name
 //             KATYDID_MEMBER_CHANGE  join, leave or dead
 //     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a

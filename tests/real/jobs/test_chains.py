@@ -116,12 +116,32 @@ class OneNode(fleet_case.FleetCase):
         self.mend()
         self.assertIn("word", self.node.run("logs", self.node.ask("retry", "deploy", "--wait")["run"]).stdout)
 
-    def test_retry_of_a_member_triggered_run_is_refused(self):
-        self.node.add("greet", "--member", "join", "--node", self.node.name, "--", "false")
+    def test_retry_has_the_old_member_change(self):
+        self.node.add("greet", "--member", "join", "--node", self.node.name, "--shell",
+                      f"echo $KATYDID_MEMBER $KATYDID_MEMBER_CHANGE; test -e {self.mended}")
         self.fleet.join("two", self.node)
         failed = fleet.wait_until(lambda: self.node.ended("greet", "failed"), 30, "greet failed")[0]["run"]
-        self.assertIn("without KATYDID_MEMBER", self.node.run("retry", failed, status=fleet.FAILED).stderr)
-        self.assertEqual(len(self.node.runs("greet")), 1)
+        self.mend()
+        self.assertEqual(self.node.run("logs", self.node.ask("retry", failed, "--wait")["run"]).stdout, "two join\n")
+        listed = self.node.run("runs", "greet").stdout
+        self.assertEqual((listed.count("(retry)"), listed.count("(manual)")), (1, 0))
+        self.node.run("set", "greet", "--member", "dead")
+        self.assertIn("no trigger for the member change", self.node.run("retry", failed, status=fleet.FAILED).stderr)
+
+    def test_retry_of_a_skipped_run_has_its_event_or_arguments(self):
+        for name, spread in (("deploy", ()), ("each", ("--spread", "all"))):
+            self.node.add(name, "--event", name, *spread, "--busy", "skip", "--shell",
+                          'echo "$1$KATYDID_EVENT_DATA"; test "$1" != hold || sleep 60')
+            for start in (("emit", name, "--data", "word"), ("run", name, "--", "word")):
+                count = len(self.node.ended(name, "skipped")), len(self.node.ended(name, "cancelled"))
+                self.node.run("run", name, "--", "hold")
+                fleet.wait_until(lambda: self.node.ask("show", name)["running"], 20, "the first run has started")
+                self.node.run(*start)
+                fleet.wait_until(lambda: len(self.node.ended(name, "skipped")) > count[0], 20, "the second is skipped")
+                self.node.run("cancel", name)
+                fleet.wait_until(lambda: len(self.node.ended(name, "cancelled")) > count[1], 20, "the first has ended")
+                self.node.run("retry", name, *(("--on", self.node.name) if spread else ()), "--wait")
+                self.assertIn("word", self.node.run("logs", name).stdout)
 
     def test_retry_runs_a_join_that_was_given_up(self):
         clock = pathlib.Path(self.fleet.path("clock"))

@@ -19,6 +19,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -146,7 +147,10 @@ static void add_row(const struct list *list, const struct control_run *row, stru
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
-        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (manual)" : "",
+        grid_add_format(grid, "%s%s%s%s", due.text,
+                        control_run_is_retry(row)                ? " (retry)"
+                        : row->trigger == OCCURRENCE_RUN_REQUEST ? " (manual)"
+                                                                 : "",
                         row->task_text[0] ? ", " : "", row->task_text);
     if (row->is_retrying && row->status != LEDGER_OPEN)
         grid_add_colour(grid, "retrying", TERMINAL_YELLOW);

@@ -62,8 +62,7 @@ static void add_inputs_from(struct search *search, const struct control_run *row
 static void add_inputs(struct search *search, const struct control_run *row)
 {
     const struct definition *definition = search->definition;
-    const bool is_retry =
-        row->trigger == OCCURRENCE_RUN_REQUEST && !hash_equal(&row->root.cause, &row->cause);
+    const bool is_retry = control_run_is_retry(row);
     for (size_t i = 0; definition && definition->input_count && i < definition->trigger_count; i++) {
         const struct upstream_runs_query query = {definition, i, &row->root, row->due_ms,
                                                   row->is_per_node ? row->node : NULL};

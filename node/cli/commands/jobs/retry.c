@@ -1,8 +1,8 @@
-// the `retry` command: requests a new run in place of one that did not succeed.
+// retry.c - the `retry` command: requests a new run in place of one that did not succeed.
 //
 // The request has the old run's root, so the chain goes on. It also holds what the old run was given, because
-// its trigger may have expired: the event's data, the overrides of a manual run, and the upstream runs and
-// values.
+// its trigger may have expired: the event's data, the member change, the overrides of a manual run, and the
+// upstream runs and values.
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
@@ -16,8 +16,10 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
+#include "proto/base/text.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
@@ -47,6 +49,32 @@ static void repeat_deinit(struct repeat *repeat)
     task_rows_deinit(&repeat->tasks);
 }
 
+// Refuses a run that has not ended or has succeeded, and a row that stands for several due times.
+static int check_outcome(const struct repeat *repeat)
+{
+    const struct control_run *run = repeat->run;
+    const char *job = repeat->job;
+    char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
+    if (run->status == LEDGER_OPEN)
+        return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel %s`", job,
+                             job);
+    if (run->is_retrying)
+        return print_failure(
+            "that run of %s has another attempt pending; wait for it, or use `katydid cancel %s`", job, job);
+    if (run->status == LEDGER_OK)
+        return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", job, job);
+    if (run->count <= 1)
+        return COMMAND_DONE;
+    if (!hash_is_zero(&run->cause))
+        return print_failure(
+            "that row of %s stands for %llu runs, whose causes are not stored; use `katydid run %s`", job,
+            (unsigned long long)run->count, job);
+    instant_print(run->due_ms, from);
+    instant_print(run->last_due_ms, until);
+    return print_failure("%s has not run for %llu due times; use `katydid run %s --from %s --until %s`", job,
+                         (unsigned long long)run->count, job, from, until);
+}
+
 static int find_run(struct repeat *repeat, const char *typed)
 {
     struct client *client = &repeat->session.client;
@@ -73,17 +101,7 @@ static int find_run(struct repeat *repeat, const char *typed)
     if (!ref.run[0] && strcmp(run->job, ref.job) != 0)
         return print_failure("the agent returned a run of %s instead of %s; do not trust it", repeat->job,
                              typed);
-    if (run->status == LEDGER_OPEN)
-        return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel`",
-                             repeat->job);
-    if (run->status == LEDGER_OK)
-        return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", repeat->job,
-                             repeat->job);
-    if (run->count > 1)
-        return print_failure(
-            "%s has not run for %llu due times; use `katydid run %s --from TIME --until TIME`", repeat->job,
-            (unsigned long long)run->count, repeat->job);
-    return COMMAND_DONE;
+    return check_outcome(repeat);
 }
 
 static void add_context(struct repeat *repeat, const char *name, const char *value)
@@ -100,6 +118,12 @@ static void add_due(struct repeat *repeat, int64_t due_ms)
 }
 
 // ---- what the old run was given ----
+
+static bool matches_node(const struct definition_trigger *trigger, const struct directory_node *node)
+{
+    return labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
 
 // Returns true if the event may start the job. Any node can sign an event, and the agent chooses which one we
 // see, so without this check the operator's signature would pass on data that the runner refuses.
@@ -123,8 +147,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind == DEFINITION_EVENT && name_glob(trigger->name, name) &&
             trigger->from != (node ? DEFINITION_FROM_OPERATORS : DEFINITION_FROM_NODES) &&
-            (!node || (labels_cover(&node->labels, &trigger->where) &&
-                       (!trigger->node[0] || strcmp(trigger->node, node->name) == 0))))
+            (!node || matches_node(trigger, node)))
             return true;
     }
     return false;
@@ -160,6 +183,29 @@ static int copy_event(struct repeat *repeat, struct bytes record)
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
     repeat->request.data = event.data;
     return COMMAND_DONE;
+}
+
+// Nobody signs a member change, so this checks what the runner would: that the node belongs to the fleet, and
+// that the job has a trigger for the change.
+static int copy_member(struct repeat *repeat, const struct frame_member *change)
+{
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const char *kind = member_change_text(change->change);
+    RETURN_IF_ERROR(nodes_load(&repeat->session));
+    const struct directory_node *node = directory_find(&repeat->session.directory, &change->node);
+    for (size_t i = 0; node && kind[0] && i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        if (trigger->kind != DEFINITION_MEMBER || !(trigger->changes & change->change) ||
+            !matches_node(trigger, node))
+            continue;
+        add_due(repeat, repeat->run->due_ms);
+        add_context(repeat, "KATYDID_MEMBER", node->name);
+        add_context(repeat, "KATYDID_MEMBER_CHANGE", kind);
+        return COMMAND_DONE;
+    }
+    return print_failure("%s has no trigger for the member change of that run (%s of %s); `katydid run %s` "
+                         "runs the job without KATYDID_MEMBER",
+                         repeat->job, kind, node ? node->name : "an unknown node", repeat->job);
 }
 
 static int copy_request(struct repeat *repeat, struct bytes record)
@@ -274,16 +320,17 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
 {
     const struct control_run *run = repeat->run;
     const char *job = repeat->job;
-    if (run->trigger == OCCURRENCE_RUN_REQUEST && !hash_equal(&run->root.cause, &run->cause))
-        return print_failure("that retry of %s never reached a node; find the run that it was to repeat with "
-                             "`katydid runs %s --failed`, and give its id to `katydid retry`",
-                             job, job);
+    if (control_run_is_retry(run))
+        return print_failure(
+            "the request for that retry of %s is not stored; find the run that it was to repeat with "
+            "`katydid runs %s --failed`, and give its id to `katydid retry`",
+            job, job);
     if (run->trigger == OCCURRENCE_RUN_REQUEST)
-        return print_failure("that manual run of %s never reached a node, so its options are not stored; "
+        return print_failure("the options of that manual run of %s are not stored; "
                              "give `katydid run %s` again with the same options",
                              job, job);
     if (trigger && trigger->kind == DEFINITION_EVENT)
-        return print_failure("that run of %s never reached a node, so its event is not stored; "
+        return print_failure("the event of that run of %s is not stored; "
                              "use `katydid run %s --data DATA`, or `katydid emit` for all jobs of the event",
                              job, job);
     if (trigger && trigger->kind == DEFINITION_MEMBER)
@@ -318,6 +365,9 @@ static int copy_cause(struct repeat *repeat)
     }
     const struct result_query query = {run->job, MAX_OF(run->due_ms, run->ended_ms), .cause = &run->cause};
     const struct bytes record = result_fetch_field(&repeat->session.client, &query, &repeat->arena);
+    struct frame_member change = {0};
+    if (member_change_decode(record, &run->cause, &change))
+        return copy_member(repeat, &change);
     if (record.size)
         return run->trigger == OCCURRENCE_RUN_REQUEST ? copy_request(repeat, record)
                                                       : copy_event(repeat, record);
@@ -345,14 +395,16 @@ static int choose_nodes(struct repeat *repeat, const char *only)
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
     size_t count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
-        if (row->status == LEDGER_OK || node_id_is_zero(&row->target) ||
-            (only && strcmp(row->node, only) != 0))
+        const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
+        if (row->status == LEDGER_OK || node_id_is_zero(&row->target) || (only && strcmp(node, only) != 0))
             continue;
         RETURN_IF_ERROR(add_id(repeat, repeat->targets, &count, &row->target));
-        repeat->node = count == 1 ? row->node : NULL;
+        repeat->node = count == 1 ? node : NULL;
     }
     if (only && !count)
-        return print_failure("that run of %s has no unsuccessful task on %s", repeat->job, only);
+        return print_failure(
+            "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
+            only, repeat->job);
     repeat->target_count = count;
     return COMMAND_DONE;
 }
@@ -384,6 +436,9 @@ static void print_request(const struct repeat *repeat)
     print_line("retrying %s", repeat->job);
     if (request->data.size)
         print_line("  data      %.*s", (int)request->data.size, (const char *)request->data.data);
+    for (size_t i = 0; i < request->context_count; i++)
+        if (text_starts_with(request->context[i], "KATYDID_MEMBER"))
+            print_line("  variable  %s", request->context[i]);
     for (size_t i = 0; i < request->argument_count; i++)
         print_line("  argument  %s", request->arguments[i]);
     for (size_t i = 0; i < request->variable_count; i++)

@@ -51,6 +51,7 @@ static void add_event(struct trigger_sources *sources, enum definition_member_ch
                                           .at_ms = sources->self->wall_ms,
                                           .at_now_ms = sources->self->now_ms};
     change.cause = member_change_cause(&change.member);
+    member_change_encode(&change.member, change.record);
     if (member_events_find(sources, &change.cause))
         return;
     if (events->change_count == MEMBER_EVENTS_COUNT_MAX)

@@ -18,6 +18,7 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 
+#include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
@@ -44,8 +45,9 @@ struct member_events_node {
 struct member_events_change {
     struct frame_member member;
     struct hash cause;
-    int64_t at_ms;      // wall time of the event
-    uint64_t at_now_ms; // monotonic time of the event
+    uint8_t record[MEMBER_CHANGE_SIZE]; // `member`, encoded
+    int64_t at_ms;                      // wall time of the event
+    uint64_t at_now_ms;                 // monotonic time of the event
 };
 
 struct member_events {

@@ -76,16 +76,26 @@ struct ledger_root cause_root(const struct trigger_sources *sources, const struc
     return row && !ledger_root_is_zero(&row->root) ? row->root : derive_root(sources, job, key);
 }
 
-struct bytes cause_find_record(const struct trigger_sources *sources, const struct attempts_key *key)
+static struct bytes find_record(const struct trigger_sources *sources, const struct attempts_key *key)
 {
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
         const struct table_run_request *row =
             table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
         return row ? table_record_bytes(row->record) : (struct bytes){0};
     }
-    const struct event_set_item *event =
-        key->due_ms ? NULL : event_set_find(&sources->self->events, &key->cause);
-    return event ? buffer_view(&event->envelope) : (struct bytes){0};
+    if (key->due_ms)
+        return (struct bytes){0};
+    const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
+    if (event)
+        return buffer_view(&event->envelope);
+    const struct member_events_change *change = member_events_find(sources, &key->cause);
+    return change ? bytes_of(change->record, sizeof change->record) : (struct bytes){0};
+}
+
+struct bytes cause_find_record(const struct trigger_sources *sources, const struct attempts_key *key)
+{
+    const struct bytes record = find_record(sources, key);
+    return record.size <= LIMIT_CAUSE_RECORD_SIZE_MAX ? record : (struct bytes){0};
 }
 
 enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)

@@ -50,7 +50,8 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
 // expired.
 struct ledger_root cause_root(const struct trigger_sources *sources, const struct job *job,
                               const struct attempts_key *key);
-// Returns the signed event or run request that caused a run without a due time, or nothing if there is none.
+// Returns the signed event or run request, or the encoded member change, that caused a run without a due
+// time. Returns nothing if there is none, or if it is too large for a ledger record.
 struct bytes cause_find_record(const struct trigger_sources *sources, const struct attempts_key *key);
 // Adds the details of the trigger event to a START frame. Returns false if the event is no longer known.
 bool cause_describe(const struct trigger_sources *sources, const struct job *job,
