@@ -89,8 +89,8 @@ enum effect_query_kind {
     // Returns one row for each history record in `ids` that is stored, in the given order
     EFFECT_QUERY_RECORDS,
     EFFECT_QUERY_MISSING, // returns one row that lists the ids in `ids` for which no record is stored
-    // Returns the newest success and the newest `limit` failures of `job` up to until_ms, either on any node
-    // or only on the node `target`
+    // Returns the newest success and the newest `limit` failures of `job` up to until_ms, of whole runs if
+    // `target` is zero, otherwise of that node's tasks
     EFFECT_QUERY_LATEST,
     // Returns the claims of `job` that may lack an outcome, in the history that EFFECT_QUERY_IDS would list.
     // The results of their due times come before them, and the skip records after them.

@@ -293,13 +293,13 @@ static int answer_runs(struct result_set *set, const struct effect_query *query,
     return walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
 }
 
-// Collects the last success and the latest failures of a job. Only whole runs count, not their individual
-// tasks.
+// Collects the last success and the latest failures of a job. Only records with the query's target count,
+// so the summaries of a per-node job do not crowd out one node's failures.
 static int answer_results(struct result_set *set, const struct effect_query *query)
 {
 #define RESULTS                                                                                              \
-    "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target IN "     \
-    "(x'', ?3) AND "
+    "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target = "      \
+    "?3 AND "
     static const char ok[] = RESULTS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
     static const char failed[] = RESULTS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
     const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),

@@ -538,7 +538,7 @@ static void dropped_reports_are_in_status(void **state)
         assert_true(ask(sim->nodes[i], "phone", CONTROL_STATUS).is_named);
     assert_non_null(
         reason_find(ask(sim->nodes[1], "phone", CONTROL_JOBS).problem.packed, REASON_HEALTH_REPORTS_DROPPED));
-    sim_run(sim, HEALTH_KEEP_MS + SECONDS(5));
+    sim_run(sim, 2 * HEALTH_KEEP_MS); // the reports expire, and then the problem does
     assert_int_equal(ask(sim->nodes[1], "phone", CONTROL_STATUS).problem_count, 0);
     scenario_end(sim);
 }
