@@ -61,6 +61,8 @@
     ROW(LOG_TRIGGERED, OTHER, "triggered by {cause:reason}") \
     ROW(LOG_MANUAL_RUN, OTHER, \
         "manual run requested by {user}[; variables: {variables}][; arguments: {arguments}]") \
+    ROW(LOG_MANUAL_RETRY, OTHER, \
+        "retry requested by {user}[; variables: {variables}][; arguments: {arguments}]") \
     ROW(LOG_NO_ARGUMENTS, OTHER, "no arguments") \
     ROW(LOG_FILE_CHANGED, OTHER, "file changed: {path}") \
     ROW(LOG_WATCH_RECOVERED, OTHER, "the watched path is accessible again") \

@@ -207,7 +207,8 @@ static void add_request_line(struct api *api, struct answer *answer, const struc
     if (!row)
         return;
     for (size_t i = 0; i < answer->line_count; i++)
-        if (reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RUN)
+        if (reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RUN ||
+            reason_code(answer->lines[i].what) == REASON_LOG_MANUAL_RETRY)
             return;
     const struct answer_line line = {.at_ms = stamp_wall_ms(row->body.stamp), .node = api->self->id};
     add_line(answer, &line, manual_runs_describe(api->self, row).packed);

@@ -125,6 +125,7 @@ class OneNode(fleet_case.FleetCase):
         self.assertEqual(self.node.run("logs", self.node.ask("retry", failed, "--wait")["run"]).stdout, "two join\n")
         listed = self.node.run("runs", "greet").stdout
         self.assertEqual((listed.count("(retry)"), listed.count("(manual)")), (1, 0))
+        self.assertEqual(self.node.run("why", "greet").stdout.count("retry requested by"), 1)
         self.node.run("set", "greet", "--member", "dead")
         self.assertIn("no trigger for the member change", self.node.run("retry", failed, status=fleet.FAILED).stderr)
 
