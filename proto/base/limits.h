@@ -111,6 +111,8 @@ enum {
 #define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000)  // longest validity of a run request
 #define LIMIT_ROLLOUT_MS_MAX        (30LL * 24 * 3600 * 1000) // longest wait of a rollout for an offline node
 #define LIMIT_EVENT_MS_MAX          (30LL * 24 * 3600 * 1000) // longest lifetime of an event
-#define LIMIT_STAMP_AHEAD_MS        60000LL // how far the timestamp of a new record may be ahead of our clock
+// How long after an edit the replaced version may start runs whose cause no operator has signed
+#define LIMIT_REPLACED_UNSIGNED_MS (24 * 3600 * 1000LL)
+#define LIMIT_STAMP_AHEAD_MS       60000LL // how far the timestamp of a new record may be ahead of our clock
 
 #endif

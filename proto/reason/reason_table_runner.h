@@ -11,7 +11,7 @@
     ROW(START_STALE, OTHER, "stale: the start request was sent too long ago") \
     ROW(DEFINITION_MISSING, OTHER, "this node has no active definition of {job}") \
     ROW(DEFINITION_DELETED, OTHER, "{job} has been deleted") \
-    ROW(DEFINITION_REPLACED, OTHER, "nothing proves that the run was due before {job} was edited") \
+    ROW(DEFINITION_REPLACED, OTHER, "the run was not due before {job} was edited, or the edit is too long ago") \
     ROW(DEFINITION_DIFFERS, OTHER, "another definition of {job} is active") \
     ROW(DEFINITION_PAUSED, OTHER, "{job} is paused") \
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \

@@ -366,13 +366,15 @@ const char *definition_channel_name(const char *job)
     return text_after(job, DEFINITION_CHANNELS "/");
 }
 
-bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
-                            int64_t wall_ms)
+bool definition_lets_finish(const struct definition *current, const struct hash *id,
+                            struct definition_due due, int64_t wall_ms)
 {
-    for (size_t i = 0; i < current->replaced_count; i++)
+    for (size_t i = 0; i < current->replaced_count; i++) {
+        const int64_t edit_ms = current->replaced[i].until_ms;
         if (hash_equal(&current->replaced[i].id, id))
-            return due_ms <= current->replaced[i].until_ms &&
-                   current->replaced[i].until_ms <= wall_ms + LIMIT_STAMP_AHEAD_MS;
+            return due.at_ms <= edit_ms && edit_ms <= wall_ms + LIMIT_STAMP_AHEAD_MS &&
+                   (due.is_signed || edit_ms >= wall_ms - LIMIT_REPLACED_UNSIGNED_MS);
+    }
     return false;
 }
 

@@ -267,11 +267,17 @@ const char *definition_zone_rule(const char *zone); // returns the rule within `
 // Returns the channel name of an alert channel job ("phone" for "notify/phone"), or NULL for any other job.
 const char *definition_channel_name(const char *job);
 
-// Returns true if a run that became due at `due_ms` may start under the earlier version `id`, although
-// `current` has replaced that version. An edit dated far after `wall_ms` was signed with a wrong clock and
-// allows nothing.
-bool definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
-                            int64_t wall_ms);
+struct definition_due { // what is known about the time at which a run became due
+    int64_t at_ms;      // wall time; 0 if the cause has no time that a runner could check
+    bool is_signed;     // an operator's signature proves the time
+};
+
+// Returns true if a run may start under the earlier version `id`, although `current` has replaced that
+// version. The run must have been due by the edit. Unless an operator's signature proves that, the edit must
+// also be at most LIMIT_REPLACED_UNSIGNED_MS old. An edit dated far after `wall_ms` was signed with a wrong
+// clock and allows nothing.
+bool definition_lets_finish(const struct definition *current, const struct hash *id,
+                            struct definition_due due, int64_t wall_ms);
 // Fills `out` with the versions that an edit of `before`, whose record id is `id`, replaces at `until_ms`.
 // Returns their number.
 size_t definition_list_replaced(const struct definition *before, const struct hash *id, int64_t until_ms,

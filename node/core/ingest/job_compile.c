@@ -21,6 +21,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
@@ -226,7 +227,15 @@ static bool needs_clock(const struct definition *definition)
 static void update_dependencies(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     bool has_upstream = definition && due_count_kind(definition, DEFINITION_AFTER);
-    ingest->sources->completions.is_stale |= has_upstream || job->spec.has_dependencies;
+    bool had_upstream = false;
+    for (size_t i = 0; definition && !had_upstream && i < definition->replaced_count; i++) {
+        CLEANUP(run_version_deinit) struct run_version version = {0};
+        had_upstream = run_version_init_recent(&version, ingest->jobs, job, i) &&
+                       due_count_kind(version.definition, DEFINITION_AFTER);
+    }
+    ingest->sources->completions.is_stale |=
+        has_upstream || had_upstream || job->spec.has_dependencies || job->spec.had_dependencies;
+    job->spec.had_dependencies = had_upstream;
     job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
     health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_ALERT));

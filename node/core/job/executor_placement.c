@@ -3,6 +3,7 @@
 #include "crdt/job_table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
@@ -49,11 +50,9 @@ static bool is_pinned(const struct attempts_key *key)
 
 // Returns true if the attempt may be sent to another node to run. An attempt triggered by a membership event
 // may not: each node observes those events for itself, so another node's runner could not verify the event.
-static bool can_dispatch(const struct definition *definition, const struct attempts_key *key)
+static bool can_dispatch(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
-    return !attempts_is_event(key) || key->schedule_version != definition->schedule_version ||
-           (key->trigger < definition->trigger_count &&
-            definition->triggers[key->trigger].kind != DEFINITION_MEMBER);
+    return !attempts_is_event(key) || run_version_trigger_kind(jobs, job, key) != DEFINITION_MEMBER;
 }
 
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
@@ -199,7 +198,7 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
                             .request = request,
                             .key = key_of(job, request->key),
                             .due = definition->retry_on ? attempts_find(&job->attempts, request->key) : NULL,
-                            .can_dispatch = can_dispatch(definition, request->key)};
+                            .can_dispatch = can_dispatch(jobs, job, request->key)};
     struct candidate best = {0};
     if (request->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
         !jobs_is_task(job, &request->key->target))

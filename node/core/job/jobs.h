@@ -174,6 +174,7 @@ struct job_spec {
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
     bool has_dependencies;    // at least one trigger depends on other jobs (sources/job_completions.h)
+    bool had_dependencies;    // a version that was recently replaced had such a trigger
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported

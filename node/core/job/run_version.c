@@ -9,8 +9,11 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/state/self.h"
+#include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
+
+#include <string.h>
 
 struct subject { // the attempt for which a version is wanted
     const struct jobs *jobs;
@@ -53,23 +56,57 @@ static bool has_tasks(const struct job *job, const struct attempts_key *key)
            (node_id_is_zero(&key->target) && attempts_next_task(&job->attempts, key, NULL));
 }
 
-// Returns the wall time at which the occurrence became due according to a record that an operator signed, or
-// INT64_MAX if there is no such record.
-static int64_t signed_due_ms(const struct subject *of, const struct definition *definition)
+static bool watches_path(const struct definition *definition, const char *path)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_FILE &&
+            strcmp(definition->triggers[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+// Returns a wall time by which the runner had made the run's batch of changed files, or INT64_MAX if the edit
+// has made the runner drop the batch.
+static int64_t batched_ms(const struct subject *of, const struct definition_trigger *trigger)
+{
+    const struct attempts_key parent = attempts_parent_of(of->key);
+    const struct attempts_row *due =
+        attempts_find(&of->job->attempts, jobs_is_task(of->job, &of->key->target) ? &parent : of->key);
+    if (!watches_path(of->current, trigger->path))
+        return INT64_MAX;
+    return due ? attempts_first_claimed_ms(due) : 0;
+}
+
+// Returns when the occurrence became due, as the runner will see it (runner/authorize/start_check.c).
+static struct definition_due find_due(const struct subject *of, const struct definition *definition)
 {
     const struct self *self = of->jobs->self;
     const struct attempts_key *key = of->key;
-    if (attempts_is_event(key)) {
-        const struct event_set_item *event = event_set_find(&self->events, &key->cause);
-        return event && !event->is_from_node ? stamp_wall_ms(event->stamp) : INT64_MAX;
-    }
-    if (!hash_is_zero(&key->cause)) {
+    const struct definition_due never = {.at_ms = INT64_MAX};
+    if (!attempts_is_event(key) && !hash_is_zero(&key->cause)) {
         const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
-        return request ? stamp_wall_ms(request->stamp) : INT64_MAX;
+        return request ? (struct definition_due){stamp_wall_ms(request->stamp), true} : never;
     }
-    bool has_calendar =
-        key->trigger < definition->trigger_count && due_has_calendar(&definition->triggers[key->trigger]);
-    return has_calendar ? key->due_ms + local_due_shift_ms(of->job, key) : INT64_MAX;
+    if (key->trigger >= definition->trigger_count)
+        return never;
+    const struct definition_trigger *trigger = &definition->triggers[key->trigger];
+    const struct event_set_item *event = event_set_find(&self->events, &key->cause);
+    switch (trigger->kind) {
+    case DEFINITION_EVENT:
+        return event ? (struct definition_due){stamp_wall_ms(event->stamp), !event->is_from_node} : never;
+    case DEFINITION_BOOT:
+        return (struct definition_due){boot_due_ms(self->wall_ms, self->boottime_ns, trigger->delay_ms),
+                                       false};
+    case DEFINITION_FILE:
+        return (struct definition_due){batched_ms(of, trigger), false};
+    case DEFINITION_AFTER:
+    case DEFINITION_MEMBER:
+        return (struct definition_due){0, false};
+    default:
+        return key->due_ms ? (struct definition_due){key->due_ms + local_due_shift_ms(of->job, key),
+                                                     due_has_calendar(trigger)}
+                           : never;
+    }
 }
 
 // Returns false if the attempt would run on this node, but the replaced definition excludes the node.
@@ -107,17 +144,28 @@ static bool has_new_conditions(const struct subject *of, const struct definition
     return !hash_equal(&before, &now);
 }
 
+// Decodes the job's definition `id` into version->replaced. Returns its record, or NULL if that is unknown.
+static const struct table_record *decode(struct run_version *version, const struct jobs *jobs,
+                                         const struct job *job, const struct hash *id)
+{
+    const struct table_record *record = table_find_record(&jobs->self->table, &(struct record_id){*id});
+    if (!record || record->kind != TABLE_RECORD_DEFINITION || record->job != job->row)
+        return NULL;
+    arena_deinit(&version->arena);
+    table_record_definition(record, &version->arena, &version->replaced);
+    return record;
+}
+
 // Decodes a replaced definition into `version`. Returns false if the attempt cannot start under it.
 static bool load_replaced(struct run_version *version, const struct subject *of, const struct hash *id)
 {
     const struct self *self = of->jobs->self;
-    const struct table_record *record = table_find_record(&self->table, &(struct record_id){*id});
+    const struct table_record *record = decode(version, of->jobs, of->job, id);
     const struct definition *replaced = &version->replaced;
-    if (!record || record->kind != TABLE_RECORD_DEFINITION || record->job != of->job->row ||
-        record->permission != PERMISSION_GRANTED || (self->clock.correction_ms && !of->job->spec.needs_clock))
+    if (!record || record->permission != PERMISSION_GRANTED ||
+        (self->clock.correction_ms && !of->job->spec.needs_clock))
         return false;
     const struct node_id signer = table_record_signer(record);
-    table_record_definition(record, &version->arena, &version->replaced);
     // The nodes exchange and fold the records of a run according to the job's current kind of placement.
     bool is_same_kind =
         replaced->spread == of->current->spread &&
@@ -127,7 +175,7 @@ static bool load_replaced(struct run_version *version, const struct subject *of,
             of->key->schedule_version == replaced->schedule_version) &&
            !permission_has_expired(&self->authority, &signer, self->wall_ms) && allows_self(of, replaced) &&
            allows_attempt(of, replaced) && !has_new_conditions(of, replaced) &&
-           definition_lets_finish(of->current, id, signed_due_ms(of, replaced), self->wall_ms);
+           definition_lets_finish(of->current, id, find_due(of, replaced), self->wall_ms);
 }
 
 // Tries the claimed version. A claim is written ahead of its due time, so a run without tasks may also belong
@@ -191,4 +239,40 @@ bool run_version_find(const struct jobs *jobs, const struct job *job, const stru
     if (ret_id)
         *ret_id = version.id;
     return is_found;
+}
+
+const struct definition_trigger *run_version_init_trigger(struct run_version *version,
+                                                          const struct jobs *jobs, const struct job *job,
+                                                          const struct attempts_key *key)
+{
+    const struct definition *current = jobs_definition(jobs, job);
+    *version = (struct run_version){.id = job->spec.definition_id,
+                                    .definition = run_version_is_of_schedule(job, key) ? current : NULL};
+    for (size_t i = 0; current && !version->definition && i < current->replaced_count; i++) {
+        version->id = current->replaced[i].id;
+        if (decode(version, jobs, job, &version->id) &&
+            version->replaced.schedule_version == key->schedule_version)
+            version->definition = &version->replaced;
+    }
+    const struct definition *found = version->definition;
+    return found && key->trigger < found->trigger_count ? &found->triggers[key->trigger] : NULL;
+}
+
+enum definition_trigger_kind run_version_trigger_kind(const struct jobs *jobs, const struct job *job,
+                                                      const struct attempts_key *key)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, jobs, job, key);
+    return trigger ? trigger->kind : DEFINITION_CRON;
+}
+
+bool run_version_init_recent(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                             size_t index)
+{
+    const struct definition_replaced *replaced = &jobs_definition(jobs, job)->replaced[index];
+    *version = (struct run_version){.id = replaced->id};
+    if (replaced->until_ms >= jobs->self->wall_ms - LIMIT_REPLACED_UNSIGNED_MS &&
+        decode(version, jobs, job, &version->id))
+        version->definition = &version->replaced;
+    return version->definition != NULL;
 }

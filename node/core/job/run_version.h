@@ -5,10 +5,11 @@
 // its retries and its remaining tasks. That version gives the command, its limits and the number of tasks.
 // Priority, concurrency, the retry policy and a rollout's pace always come from the current version.
 //
-// The runner accepts a replaced version only if the current one lists it and a signed time proves that the
-// run was due before the edit (runner/authorize/start_check.c). This module applies the same rule. If the
-// replaced version cannot be used, the run continues under the current one, unless the schedule has changed
-// or the run is a rollout in progress. Then it cannot continue.
+// The runner accepts a replaced version only if the current one lists it and the run was due before the edit.
+// If no operator signed the run's cause, it does so for a limited time (definition_lets_finish(),
+// runner/authorize/start_check.c). This module applies the same rule. If the replaced version cannot be used,
+// the run continues under the current one, unless the schedule has changed or the run is a rollout in
+// progress. Then it cannot continue.
 #ifndef NODE_CORE_JOB_RUN_VERSION_H
 #define NODE_CORE_JOB_RUN_VERSION_H
 
@@ -20,8 +21,8 @@ struct job;
 struct jobs;
 
 struct run_version {
-    struct hash
-        id; // record id of the definition; if the run cannot continue, the one that it was claimed with
+    // Record id of the definition; if the run cannot continue, the one that it was claimed with
+    struct hash id;
     // NULL if the run cannot continue. Points to `replaced` or, like jobs_definition(), into the job table.
     const struct definition *definition;
     struct definition replaced;
@@ -39,5 +40,19 @@ bool run_version_find(const struct jobs *jobs, const struct job *job, const stru
                       uint32_t attempt, struct hash *ret_id);
 // Returns true if the occurrence belongs to the job's current schedule. A manual run belongs to every one.
 bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key);
+
+// Finds a version with the schedule that the occurrence belongs to, whether or not the run can continue, and
+// returns the occurrence's trigger in it. Returns NULL for a manual run, or if that schedule is no longer
+// known. Call run_version_deinit() in either case.
+const struct definition_trigger *run_version_init_trigger(struct run_version *version,
+                                                          const struct jobs *jobs, const struct job *job,
+                                                          const struct attempts_key *key);
+// Returns the kind of that trigger, or DEFINITION_CRON if there is none.
+enum definition_trigger_kind run_version_trigger_kind(const struct jobs *jobs, const struct job *job,
+                                                      const struct attempts_key *key);
+// Loads entry `index` of the current version's `replaced` list. Returns false if its record is unknown, or if
+// the edit is too long ago for runs with an unsigned cause. Call run_version_deinit() in either case.
+bool run_version_init_recent(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                             size_t index);
 
 #endif

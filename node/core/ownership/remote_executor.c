@@ -68,10 +68,8 @@ static bool has_cause(struct takeovers *takeovers, const struct job *job, const 
     if (!attempts_is_event(key))
         return hash_is_zero(&key->cause) ||
                table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
-    return key->schedule_version == job->spec.schedule_version &&
-                   cause_trigger_kind(sources, job, key->trigger) == DEFINITION_AFTER
-               ? completions_send(sources, job, key, NULL)
-               : cause_describe(sources, job, key, &start);
+    return cause_kind(sources, job, key) == FRAME_UPSTREAM ? completions_send(sources, job, key, NULL)
+                                                           : cause_describe(sources, job, key, &start);
 }
 
 // Returns why this node cannot run the attempt now, or NULL if it can.

@@ -125,7 +125,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     // A run triggered by a boot may start later than one triggered by another event, because the agent may
     // start long after the machine boots.
     if (attempts_is_event(key))
-        return cause_kind(schedule->sources, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
+        return cause_kind(schedule->sources, job, key) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (attempts_is_backfill(key))
         return LIMIT_RUN_REQUEST_MS_MAX;
     const int64_t late_ms = misfire_late_ms(jobs_definition(schedule->jobs, job),
@@ -234,9 +234,8 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
 {
     uint32_t attempt = plan->attempt + plan->may_have_run;
     enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
-                             : attempts_is_event(&plan->key)
-                                 ? cause_kind(schedule->sources, job, plan->key.trigger)
-                             : attempt > 1                              ? FRAME_RETRY
+                             : attempts_is_event(&plan->key) ? cause_kind(schedule->sources, job, &plan->key)
+                             : attempt > 1                   ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
                                                                         : FRAME_SCHEDULED;
     struct jobs_pending pending = {.key = plan->key,
@@ -328,7 +327,7 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     else if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
         at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
     // Only the runner that saw a file change can start its run.
-    if (attempts_is_event(&due->key) && cause_kind(schedule->sources, job, due->key.trigger) == FRAME_FILE &&
+    if (attempts_is_event(&due->key) && cause_kind(schedule->sources, job, &due->key) == FRAME_FILE &&
         due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id))
         return false;
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);

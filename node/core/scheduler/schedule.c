@@ -213,8 +213,7 @@ static bool is_unwanted_retry(const struct schedule *schedule, const struct job 
 static void close_edited(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     bool is_file =
-        attempts_is_event(&pending->key) &&
-        cause_kind(schedule->sources, job, pending->key.trigger) == FRAME_FILE &&
+        attempts_is_event(&pending->key) && cause_kind(schedule->sources, job, &pending->key) == FRAME_FILE &&
         (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
     if ((is_file || pending->key.due_ms > stamp_wall_ms(job->spec.since)) &&
         !run_version_is_of_schedule(job, &pending->key))
@@ -404,7 +403,7 @@ bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger,
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,
                                          .start_ms = schedule->self->wall_ms,
-                                         .cause = (uint8_t)cause_kind(schedule->sources, job, trigger)};
+                                         .cause = (uint8_t)cause_kind(schedule->sources, job, &key)};
     event_log_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
                   cause_explain(schedule->sources, job, &key).packed);
     schedule_attempt(schedule, job, &pending);

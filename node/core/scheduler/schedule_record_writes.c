@@ -152,9 +152,9 @@ static bool drops_files(const struct schedule *schedule, const struct job *job,
 {
     enum reason_code code = reason_code(fields->reason);
     return fields->status == LEDGER_SKIPPED && attempts_is_event(key) && !job->suspension &&
-           key->schedule_version == job->spec.schedule_version &&
-           cause_trigger_kind(schedule->sources, job, key->trigger) == DEFINITION_FILE &&
-           code != REASON_QUARANTINED && code != REASON_QUARANTINED_ON_NODE;
+           cause_kind(schedule->sources, job, key) == FRAME_FILE &&
+           code != REASON_SCHEDULE_CHANGED_AFTER_CLAIM && code != REASON_QUARANTINED &&
+           code != REASON_QUARANTINED_ON_NODE;
 }
 
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,

@@ -171,7 +171,7 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         // A result that ends after its key is complete adds nothing
         if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
-            stored_joins_has_run(schedule->sources, job, i, &key.cause))
+            cause_ran_before_edit(job, &key) || stored_joins_has_run(schedule->sources, job, i, &key.cause))
             continue;
         if (ended_ms <= window_start_ms(schedule, job))
             close_if_late(schedule, job, &key, item, ended_ms);

@@ -9,6 +9,7 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
@@ -45,8 +46,8 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
     struct retry retry = {0};
     return schedule_is_waiting(job, &due->key) ||
            (due->skip == LEDGER_OPEN && attempts_open_above(due, ended ? ended->number : 0)) ||
-           (due->key.schedule_version == job->spec.schedule_version &&
-            retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
+           (retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
+            run_version_find(schedule->jobs, job, &due->key, retry.attempt, NULL) &&
             retry.start_ms + CAUSE_LATE_MS >= schedule->self->wall_ms);
 }
 

@@ -54,7 +54,8 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
             blackout_skip_check(schedule, job, trigger, change->at_ms))
             continue;
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
-        if (open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
+        if (cause_ran_before_edit(job, &key) ||
+            open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
             continue;
         if (recent_count < rate)
             recent_count += schedule_fire(schedule, job, trigger, &change->cause);

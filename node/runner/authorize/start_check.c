@@ -75,7 +75,8 @@ static bool is_listed(struct check *check, const struct rollback_entry *latest)
     check->current_entry = definition_cache_decode(&check->context->verified->definitions,
                                                    &latest->definition.by.id, &check->arena, &check->current);
     return check->current_entry && check->current.incarnation == check->definition.incarnation &&
-           definition_lets_finish(&check->current, &check->start->definition, 0, check->context->wall_ms);
+           definition_lets_finish(&check->current, &check->start->definition,
+                                  (struct definition_due){.is_signed = true}, check->context->wall_ms);
 }
 
 static int rule_definition(struct check *check)
@@ -194,27 +195,38 @@ static int rule_target(struct check *check)
     return 0;
 }
 
-// Returns the wall time at which the run became due according to a record that an operator signed, or
-// INT64_MAX. A compromised network process could backdate any other cause, and any start with a clock offset.
-static int64_t signed_due_ms(const struct check *check)
+// Returns when the run became due, once check_due() has verified its cause. core/job/run_version.c must
+// predict the answer.
+static struct definition_due find_due(const struct check *check)
 {
     const struct frame_start *start = check->start;
-    if (start->clock_offset_ms)
-        return INT64_MAX;
+    const struct definition_due never = {.at_ms = INT64_MAX};
+    if (start->clock_offset_ms) // a forged offset could backdate any start
+        return never;
     if (check->request)
-        return stamp_wall_ms(check->request->request.stamp);
-    if (check->event)
-        return check->event->is_from_node ? INT64_MAX : stamp_wall_ms(check->event->event.stamp);
-    bool has_calendar =
-        hash_is_zero(&start->cause_record) && due_has_calendar(&check->definition.triggers[start->trigger]);
-    return has_calendar ? start->due_ms + start->zone_shift_ms : INT64_MAX;
+        return (struct definition_due){stamp_wall_ms(check->request->request.stamp), true};
+    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
+    switch (trigger->kind) {
+    case DEFINITION_EVENT:
+        return (struct definition_due){check->event_ms, !check->event->is_from_node};
+    case DEFINITION_BOOT:
+    case DEFINITION_FILE:
+        return (struct definition_due){check->event_ms, false};
+    case DEFINITION_AFTER:
+    case DEFINITION_MEMBER: // the network process could give these any time
+        return (struct definition_due){0, false};
+    default: // an alert or a fill-in run has no due time
+        return start->due_ms
+                   ? (struct definition_due){start->due_ms + start->zone_shift_ms, due_has_calendar(trigger)}
+                   : never;
+    }
 }
 
 static int rule_due(struct check *check)
 {
     int outcome = check_due(check);
     if (!outcome && check->current_entry &&
-        !definition_lets_finish(&check->current, &check->start->definition, signed_due_ms(check),
+        !definition_lets_finish(&check->current, &check->start->definition, find_due(check),
                                 check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
     return outcome;

@@ -8,7 +8,7 @@
 //    3 the start targets this node and names a task that the definition has (proto/record/spread_settings.h)
 //    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was
 //    requested,
-//      and under a replaced definition, that happened before the edit
+//      and under a replaced definition, that happened before the edit (definition_lets_finish)
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
 //    7 the job sets no reserved environment variable, and each of its inputs has an acceptable value

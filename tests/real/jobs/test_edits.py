@@ -11,6 +11,7 @@ class Edits(fleet_case.FleetCase):
     def test_runs_in_progress(self):
         self.node = self.fleet.first_node()
         self.check_retry_keeps_its_command()
+        self.check_triggered_retries_keep_their_command()
         self.check_added_retry_leaves_a_failure_final()
         self.check_removal_names_the_running_command()
 
@@ -23,6 +24,20 @@ class Edits(fleet_case.FleetCase):
         self.assertTrue("katydid cancel pay" in said.stderr or self.node.ended("pay", "ok"))
         fleet.wait_until(lambda: self.node.ended("pay", "ok"), 20, "the retry has run the old command")
         self.assertNotIn("katydid cancel", self.node.run("set", "pay", "--shell", "true").stderr)
+
+    def check_triggered_retries_keep_their_command(self):
+        spool = self.fleet.path("spool")
+        os.mkdir(spool)
+        triggers = {"ship": ("--depends-on", "pay"), "ingest": ("--file", spool, "--quiet-for", "100ms", "--node", self.node.name)}
+        for name, trigger in triggers.items():
+            self.node.add(name, *trigger, "--retry", "1", "--retry-delay", "3s", "--shell", f"! mkdir {self.fleet.path(name)}")
+        self.node.run("run", "pay")
+        os.mknod(os.path.join(spool, "order"))
+        for name, edit in (("ship", ("--unset", "after", *LATER)), ("ingest", ("--quiet-for", "200ms"))):
+            fleet.wait_until(lambda: self.node.ended(name, "failed"), 20, "the first attempt has failed")
+            self.node.run("set", name, *edit, "--shell", "false")
+        for name in triggers:
+            fleet.wait_until(lambda: self.node.ended(name, "ok"), 20, "the retry has run the old command")
 
     def check_added_retry_leaves_a_failure_final(self):
         self.node.add("final", *LATER, "--", "false")

@@ -222,9 +222,9 @@ static void check_pair(const struct check *check, const struct judged *judged,
         require(check, judged, SIM_RULE_OVERLAP, !is_running, "ran beside another task of its rollout");
     if (!is_same_run && job->busy != WHEN_BUSY_ALLOW && (job->placement != PLACE_ALL || is_same_task))
         require(check, judged, SIM_RULE_OVERLAP, !is_running, "ran beside another run of its job");
-    // Each node decides for itself on a job on all nodes. Without a due time or an operator's signature, only
-    // a rollout stays with the old definition, once it has succeeded somewhere.
-    const bool is_bound = job->placement == PLACE_ROLLING ? earlier->end == END_OK : job->trigger < ON_FILE;
+    // Each node decides for itself on a job on all nodes. A rollout is bound once it has succeeded somewhere.
+    const bool is_bound = model_version_of(check->history, judged->task) != MODEL_ANY_VERSION &&
+                          (job->placement != PLACE_ROLLING || earlier->end == END_OK);
     if (is_same_run && is_bound && (job->placement != PLACE_ALL || is_same_task))
         require(check, judged, SIM_RULE_DEFINITION, earlier->is_edited == later->is_edited,
                 "ran another definition than the earlier attempts of its run");
@@ -235,6 +235,7 @@ static void check_attempts(const struct check *check, const struct judged *judge
     const struct crossing_history *history = check->history;
     const struct crossing_job *job = &history->jobs[judged->task.job];
     const struct crossing_attempt *end = history->attempts + history->attempt_count;
+    const enum model_version version = model_version_of(history, judged->task);
     for (const struct crossing_attempt *later = history->attempts; later < end; later++) {
         if (later->job != judged->task.job || later->round != judged->task.round ||
             later->task != judged->task.task)
@@ -243,9 +244,12 @@ static void check_attempts(const struct check *check, const struct judged *judge
                 "ran on a node that does not match");
         require(check, judged, SIM_RULE_UNEXPECTED,
                 later->end != END_STOPPED || job->busy == WHEN_BUSY_REPLACE, "was stopped");
-        if (judged->expected.due_ms > job->edited_ms + MODEL_RACE_MS)
+        if (version == MODEL_EDITED)
             require(check, judged, SIM_RULE_DEFINITION, later->is_edited,
                     "ran the definition from before the edit");
+        if (version == MODEL_ORIGINAL)
+            require(check, judged, SIM_RULE_DEFINITION, !later->is_edited,
+                    "was due before the edit, but ran the edited definition");
         for (const struct crossing_attempt *earlier = history->attempts; earlier < later; earlier++)
             if (earlier->job == later->job)
                 check_pair(check, judged, earlier, later);

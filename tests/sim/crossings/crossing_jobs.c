@@ -113,7 +113,8 @@ static void set_firings(const struct sim *sim, struct crossing_job *job,
             .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
         options->waits = &definition->trigger;
     } else { // a job needs a trigger even for manual runs; nothing emits the event then
-        definition->trigger = (struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/go"};
+        definition->trigger = (struct definition_trigger){
+            .kind = DEFINITION_EVENT, .name = "main/go", .from = DEFINITION_FROM_ANY};
         options->waits = &definition->trigger;
     }
 }
@@ -149,6 +150,9 @@ static struct crossing_job draw_job(struct crossing_world *world, size_t index)
     }
     job.trigger = job.parents ? ON_UPSTREAM : ON_CRON;
     job.has_window = job.parents && values[CROSSING_SHAPE] == SHAPE_WINDOW;
+    if (job.parents &&
+        values[CROSSING_DISTURBANCE] == DISTURB_EDIT) // so that an edit can meet a waiting retry
+        job.retry = RETRIES_ANYWHERE;
     if (sim_chance(world->sim, 600))
         job.placement =
             (enum crossing_placement)sim_random(world->sim, crossing_value_count(CROSSING_PLACEMENT));

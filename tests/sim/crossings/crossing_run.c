@@ -78,8 +78,10 @@ static void fire(struct crossing_world *world, size_t round)
         crossing_change_file(world, round, is_odd ? world->odd_task : pick_bit(world->sim, job->nodes));
         return;
     }
-    const struct sim_record record = job->trigger == ON_EVENT ? sim_job_emit(world->sim, "go", EVENT_TTL_MS)
-                                                              : sim_job_run(world->sim, "a");
+    const struct sim_node *signer = round % 2 ? world->sim->nodes[0] : NULL; // else the operator
+    const struct sim_record record = job->trigger == ON_EVENT
+                                         ? sim_job_emit_as(world->sim, signer, "go", EVENT_TTL_MS)
+                                         : sim_job_run(world->sim, "a");
     crossing_add_cause(world, &record.id.hash, round);
     submit(world, record);
 }
@@ -92,8 +94,10 @@ static struct disturbance draw_disturbance(struct crossing_world *world, size_t 
     struct sim *sim = world->sim;
     const enum crossing_disturbance kind = world->crossing.values[CROSSING_DISTURBANCE];
     struct disturbance disturbance = {.span.from_ms = world->history.jobs[0].fired_ms[focus]};
-    if (sim_chance(sim, 250))
+    if (sim_chance(sim, kind == DISTURB_EDIT ? 600 : 250))
         disturbance.job = (size_t)sim_random(sim, world->history.job_count);
+    if (kind == DISTURB_EDIT && world->history.jobs[disturbance.job].parents) // its runs come later
+        disturbance.span.from_ms += (int64_t)sim_between(sim, 5000, 8000 * (disturbance.job + 1));
     disturbance.span.from_ms += sim_chance(sim, 700) ? (int64_t)sim_random(sim, 10000) - 2200
                                                      : (int64_t)sim_random(sim, 70000) - 30000;
     disturbance.span.until_ms =

@@ -70,6 +70,8 @@ static void set_work(struct crossing_world *world, const struct crossing_attempt
 {
     const enum crossing_command command = world->crossing.values[CROSSING_COMMAND];
     run->work = (struct sim_work){.for_ms = CROSSING_WORK_MS, .spread_ms = CROSSING_WORK_MS / 2};
+    const struct crossing_job *job = &world->history.jobs[attempt->job];
+    run->work.fails = job->parents && job->retry != RETRIES_NONE && attempt->round == world->odd_round;
     if (attempt->job != 0 || attempt->round != world->odd_round || attempt->task != world->odd_task)
         return;
     if (command == COMMAND_OVERRUNS)

@@ -198,16 +198,17 @@ static void apply_pause(const struct crossing_history *history, struct model_tas
               "the job was paused");
 }
 
-// A run that an upstream job triggered cannot finish under its old definition, and may end as missed. So
-// may the retry of a run for changed files.
+// An edit costs no run, unless it races with the upstream result: a change of the triggers does not fire for
+// earlier results, and the node may not have claimed the run yet. The retry of a file's run has the same
+// race.
 static void apply_edit(const struct crossing_history *history, struct model_task task,
                        struct model_expectation *expectation)
 {
     const struct crossing_job *job = &history->jobs[task.job];
-    const struct crossing_span edit = {job->edited_ms, job->edited_ms + MODEL_RACE_MS};
+    const struct crossing_span edit = {job->edited_ms - MODEL_RACE_MS, job->edited_ms + MODEL_RACE_MS};
     if ((job->parents || (job->trigger == ON_FILE && model_progress_of(history, task).failure_count)) &&
-        overlaps(edit, expectation->due_ms, waited_until_ms(history, task, expectation->due_ms)))
-        limit(expectation, MODEL_EXPECTED, "the job was edited during the run");
+        overlaps(edit, expectation->due_ms, expectation->due_ms))
+        limit(expectation, MODEL_EXPECTED, "the job was edited as the run became due");
 }
 
 static int64_t next_firing_ms(const struct crossing_job *job, struct model_task task)
@@ -331,6 +332,32 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     if (history->jobs[task.job].placement == PLACE_ROLLING)
         apply_rollout(history, task, &expectation);
     return expectation;
+}
+
+// --- which definition a task runs (docs/jobs.md, "Runs in progress") ---
+
+// Returns true if the change may have had to wait until the run for an earlier change had started.
+static bool waits_for_batch(const struct crossing_history *history, struct model_task task, int64_t due_ms)
+{
+    for (size_t i = 0; i < history->attempt_count; i++) {
+        const struct crossing_attempt *attempt = &history->attempts[i];
+        if (attempt->job == task.job && attempt->round < task.round && attempt->started_ms > due_ms)
+            return true;
+    }
+    return false;
+}
+
+enum model_version model_version_of(const struct crossing_history *history, struct model_task task)
+{
+    const struct crossing_job *job = &history->jobs[task.job];
+    const int64_t due_ms = firing_of(history, task).due_ms;
+    if (due_ms > job->edited_ms + MODEL_RACE_MS)
+        return MODEL_EDITED;
+    if (due_ms >= job->edited_ms - MODEL_RACE_MS)
+        return job->trigger == ON_FILE ? MODEL_ANY_VERSION : MODEL_ONE_VERSION;
+    const bool may_begin_later = job->trigger == ON_FILE && waits_for_batch(history, task, due_ms);
+    // A rollout that has succeeded nowhere takes the new version
+    return may_begin_later || job->placement == PLACE_ROLLING ? MODEL_ONE_VERSION : MODEL_ORIGINAL;
 }
 
 // --- when a task is overdue (docs/alerts.md) ---

@@ -21,6 +21,13 @@ enum model_demand {
     MODEL_REQUIRED, // must run; if it is late by more than the grace, `status` must name the job meanwhile
 };
 
+enum model_version {
+    MODEL_ORIGINAL,
+    MODEL_EDITED,
+    MODEL_ONE_VERSION, // either, but the same for the whole run
+    MODEL_ANY_VERSION,
+};
+
 struct model_task {
     size_t job, round, task;
 };
@@ -45,6 +52,7 @@ unsigned model_tasks(const struct crossing_history *history, size_t job,
                      size_t round); // bit set of the tasks of a run
 struct model_progress model_progress_of(const struct crossing_history *history, struct model_task task);
 struct model_expectation model_expect(const struct crossing_history *history, struct model_task task);
+enum model_version model_version_of(const struct crossing_history *history, struct model_task task);
 // Returns true if it depends on a race whether the run has this task at all.
 bool model_may_lack_task(const struct crossing_history *history, struct model_task task);
 int64_t model_grace_ms(const struct crossing_history *history, size_t job); // no run is overdue before this

@@ -625,11 +625,11 @@ void __wrap_triggers_on_file(struct schedule *schedule, const struct frame *fram
     __real_triggers_on_file(schedule, frame);
 }
 
-WRAP(bool, definition_lets_finish, const struct definition *current, const struct hash *id, int64_t due_ms,
-     int64_t wall_ms);
+WRAP(bool, definition_lets_finish, const struct definition *current, const struct hash *id,
+     struct definition_due due, int64_t wall_ms);
 
-bool __wrap_definition_lets_finish(const struct definition *current, const struct hash *id, int64_t due_ms,
-                                   int64_t wall_ms)
+bool __wrap_definition_lets_finish(const struct definition *current, const struct hash *id,
+                                   struct definition_due due, int64_t wall_ms)
 {
-    return !is_planted(EDITS_APPLY_AT_ONCE) && __real_definition_lets_finish(current, id, due_ms, wall_ms);
+    return !is_planted(EDITS_APPLY_AT_ONCE) && __real_definition_lets_finish(current, id, due, wall_ms);
 }

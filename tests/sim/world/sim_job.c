@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "proto/local/runner_frame.h"
 #include "tests/sim/world/sim.h"
+#include "tests/sim/world/sim_node.h"
 #include "tests/unit/support/support_records.h"
 #include "tests/unit/support/support_trust.h"
 
@@ -406,17 +407,24 @@ struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)
 {
+    return sim_job_emit_as(sim, NULL, event, expires_ms);
+}
+
+struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, const char *event,
+                                  uint64_t expires_ms)
+{
     struct sim_record record = {0};
     struct buffer body = {0};
     struct event_record made = {.namespace_name = "main",
                                 .expires_ms = sim_wall_ms(sim) + (int64_t)expires_ms,
                                 .stamp = next_stamp(sim),
-                                .authority_number = 1};
+                                .authority_number = node ? 0 : 1};
     snprintf(made.name, sizeof made.name, "%s", event);
     for (size_t i = 0; i < sizeof made.random; i++)
         made.random[i] = (uint8_t)sim_random(sim, 256);
     event_record_encode(&made, &body);
-    record.id = envelope_sign(&sim->fleet->operator_, ENVELOPE_EVENT, buffer_view(&body), &record.envelope);
+    record.id = envelope_sign(node ? &node->identity->signer : &sim->fleet->operator_, ENVELOPE_EVENT,
+                              buffer_view(&body), &record.envelope);
     buffer_deinit(&body);
     return record;
 }

@@ -15,6 +15,7 @@
 
 struct frame_start;
 struct sim;
+struct sim_node;
 
 enum { SIM_JOB_WORD_MAX = 8 };
 
@@ -127,6 +128,9 @@ struct sim_record sim_job_run(struct sim *sim, const char *name); // requests a 
 struct sim_record sim_job_run_on(struct sim *sim, const char *name, const struct node_id *node);
 struct sim_record sim_job_backfill(struct sim *sim, const char *name, int64_t from_ms, int64_t until_ms);
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms); // in namespace main
+// Like sim_job_emit, but signed by `node` unless that is NULL.
+struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, const char *event,
+                                  uint64_t expires_ms);
 struct sim_record sim_job_cancel(struct sim *sim, const char *name);
 
 struct sim_name *sim_jobs_find(const struct sim *sim, const char *name);

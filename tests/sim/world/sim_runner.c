@@ -1,7 +1,7 @@
 #include "tests/sim/world/sim_runner.h"
 
 #include "node/core/event.h"
-#include "node/core/triggers/sources/boot_cause.h"
+#include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"

@@ -5,9 +5,13 @@
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/calendar/calendar_trigger.h"
+#include "node/calendar/join_window.h"
+#include "node/calendar/trigger_error.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
@@ -38,7 +42,9 @@ static void clear_downstreams(struct completions *store)
 {
     for (size_t i = 0; i < store->downstream_count; i++)
         buffer_deinit(&store->downstreams[i].patterns);
-    store->downstream_count = 0;
+    for (size_t i = 0; i < store->replaced_count; i++)
+        buffer_deinit(&store->replaced[i].patterns);
+    store->downstream_count = store->replaced_count = 0;
     store->rate_max = DEFINITION_RATE_DEFAULT;
 }
 
@@ -49,20 +55,36 @@ void completions_deinit(struct completions *store)
     clear_downstreams(store);
     free(store->items);
     free(store->downstreams);
+    free(store->replaced);
     *store = (struct completions){0};
 }
 
 // --- downstream jobs ---
 
-static void add_downstream(struct completions *store, struct job *job,
-                           const struct definition_trigger *trigger, size_t index)
+static struct completions_downstream make_downstream(struct job *job, const struct definition *definition,
+                                                     size_t index)
 {
-    struct completions_downstream *downstream =
-        APPEND(store->downstreams, store->downstream_count, store->downstream_capacity);
-    *downstream =
-        (struct completions_downstream){.job = job, .outcome = trigger->outcome, .trigger = (uint16_t)index};
+    const struct definition_trigger *trigger = &definition->triggers[index];
+    struct completions_downstream downstream = {
+        .job = job, .outcome = trigger->outcome, .trigger = (uint16_t)index};
     for (size_t i = 0; i < trigger->job_count; i++)
-        buffer_add(&downstream->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
+        buffer_add(&downstream.patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
+    return downstream;
+}
+
+static void add_replaced(struct trigger_sources *sources, struct job *job)
+{
+    struct completions *store = &sources->completions;
+    for (size_t i = 0; i < jobs_definition(sources->jobs, job)->replaced_count; i++) {
+        CLEANUP(run_version_deinit) struct run_version version = {0};
+        if (!run_version_init_recent(&version, sources->jobs, job, i) ||
+            version.definition->schedule_version == job->spec.schedule_version)
+            continue;
+        for (size_t k = 0; k < version.definition->trigger_count; k++)
+            if (version.definition->triggers[k].kind == DEFINITION_AFTER)
+                *APPEND(store->replaced, store->replaced_count, store->replaced_capacity) =
+                    make_downstream(job, version.definition, k);
+    }
 }
 
 void completions_refresh(struct trigger_sources *sources)
@@ -79,7 +101,10 @@ void completions_refresh(struct trigger_sources *sources)
         store->rate_max = MAX_OF(store->rate_max, definition ? definition->rate : 0);
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
-                add_downstream(store, job, &definition->triggers[k], k);
+                *APPEND(store->downstreams, store->downstream_count, store->downstream_capacity) =
+                    make_downstream(job, definition, k);
+        if (job->spec.had_dependencies)
+            add_replaced(sources, job);
     }
 }
 
@@ -109,6 +134,15 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
     completions_refresh(sources);
     for (size_t i = 0; i < store->downstream_count; i++)
         if (is_wanted(&store->downstreams[i], job, is_hook(sources, job), status))
+            return true;
+    return false;
+}
+
+static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
+{
+    const struct completions *store = &sources->completions;
+    for (size_t i = 0; i < store->replaced_count; i++)
+        if (is_wanted(&store->replaced[i], job, is_hook(sources, job), status))
             return true;
     return false;
 }
@@ -309,6 +343,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
         fields.result.status = LEDGER_OPEN;
     if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||
+         was_awaited(sources, fields.occurrence.job, fields.result.status) ||
          (is_task && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
@@ -318,7 +353,8 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 {
     struct event_row single;
     completions_refresh(sources);
-    for (uint32_t i = 0; sources->completions.downstream_count && row_single(row, i, &single); i++)
+    const bool is_used = sources->completions.downstream_count || sources->completions.replaced_count;
+    for (uint32_t i = 0; is_used && row_single(row, i, &single); i++)
         add_run(sources, &single, i);
 }
 
@@ -446,8 +482,9 @@ static bool is_named(const struct definition *definition, const char *downstream
     return is_named;
 }
 
-void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
-                           const struct job *job)
+// Collects the completions that the job's version `replaced` depends on, or its current one if that is NULL.
+static void collect(struct completions_view *view, const struct trigger_sources *sources,
+                    const struct job *job, const struct definition *replaced)
 {
     const struct completions *store = &sources->completions;
     const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
@@ -458,12 +495,19 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
         bool of_hook = is_hook(sources, item->occurrence.job);
         if (!is_final(sources, item) || !is_followed(sources, job, item) ||
             item->result.ended_ms < labelled_ms ||
-            !is_named(jobs_definition(sources->jobs, job), job->name, item->occurrence.job, of_hook))
+            !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
+                      item->occurrence.job, of_hook))
             continue;
         view->results[view->count] = item->result;
         view->results[view->count].is_hook = of_hook;
         view->items[view->count++] = item;
     }
+}
+
+void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
+                           const struct job *job)
+{
+    collect(view, sources, job, NULL);
 }
 
 void completions_view_deinit(struct completions_view *view)
@@ -497,31 +541,55 @@ bool completions_has_pending(const struct trigger_sources *sources)
 
 // --- sending and describing the upstream results that triggered a run ---
 
-// Finds the completions that triggered this occurrence. The caller must free `view`, even on failure.
+static bool find_cause(const struct upstream_trigger *of, const struct completions_view *view,
+                       const struct hash *wanted, struct completions_found *ret)
+{
+    struct upstream_key tried = {0};
+    for (size_t i = view->count; i-- > 0;) {
+        // Compare a join's key first, because choosing the results takes a pass over the view
+        if (of->trigger->all) {
+            if (!upstream_has_key(&view->results[i], &tried))
+                tried = upstream_key_of(of, &view->results[i]);
+            const struct hash cause = upstream_join_cause(of, &tried);
+            if (!hash_equal(&cause, wanted))
+                continue;
+        }
+        if (completions_find(of, view, i, ret) && hash_equal(&ret->cause, wanted)) {
+            ret->root = upstream_key_of(of, &view->results[ret->chosen[0]]).root;
+            return true;
+        }
+    }
+    return false;
+}
+
+// Finds the completions that triggered this occurrence, which may belong to a replaced schedule. The caller
+// must free `view`, even on failure.
 static bool find_upstreams(const struct trigger_sources *sources, const struct job *job,
                            const struct attempts_key *key, struct completions_view *view,
                            struct completions_found *ret)
 {
-    completions_view_init(view, sources, job);
-    const struct definition *definition = jobs_definition(sources->jobs, job);
-    if (!definition || key->trigger >= definition->trigger_count ||
-        definition->triggers[key->trigger].kind != DEFINITION_AFTER)
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, sources->jobs, job, key);
+    if (!trigger || trigger->kind != DEFINITION_AFTER)
         return false;
-    const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
-    struct upstream_key tried = {0};
-    for (size_t i = view->count; i-- > 0;) {
-        if (of.trigger
-                ->all) { // compare the key first, because choosing the results takes a pass over the view
-            if (!upstream_has_key(&view->results[i], &tried))
-                tried = upstream_key_of(&of, &view->results[i]);
-            const struct hash cause = upstream_join_cause(&of, &tried);
-            if (!hash_equal(&cause, &key->cause))
-                continue;
-        }
-        if (completions_find(&of, view, i, ret) && hash_equal(&ret->cause, &key->cause))
-            return true;
+    if (run_version_is_of_schedule(job, key)) {
+        collect(view, sources, job, NULL);
+        const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
+        return find_cause(&of, view, &key->cause, ret);
     }
-    return false;
+    struct trigger *window = NULL;
+    if (window_is_set(trigger)) {
+        const char *problem = NULL;
+        const struct zone *zone = zones_find(sources->self, version.definition->zone, &problem);
+        if (!zone || window_compile(version.definition, trigger, zone, &window, &(struct trigger_error){0}))
+            return false;
+    }
+    collect(view, sources, job, version.definition);
+    const struct upstream_trigger of = {job->name, trigger, key->trigger, window,
+                                        stamp_wall_ms(version.definition->since)};
+    const bool is_found = find_cause(&of, view, &key->cause, ret);
+    trigger_free(window);
+    return is_found;
 }
 
 bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
@@ -564,10 +632,8 @@ void completions_root(const struct trigger_sources *sources, const struct job *j
 {
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
-    if (!find_upstreams(sources, job, key, &view, &found))
-        return;
-    const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
-    *ret_root = upstream_key_of(&of, &view.results[found.chosen[0]]).root;
+    if (find_upstreams(sources, job, key, &view, &found))
+        *ret_root = found.root;
 }
 
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,

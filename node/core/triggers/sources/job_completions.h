@@ -68,6 +68,10 @@ struct completions {
     size_t count, capacity, size;
     struct completions_downstream *downstreams; // owned
     size_t downstream_count, downstream_capacity;
+    // Owned. The triggers of recently replaced schedules. They start nothing, but their unfinished runs still
+    // need the upstream results as proof (job/run_version.h).
+    struct completions_downstream *replaced;
+    size_t replaced_count, replaced_capacity;
     uint32_t rate_max; // the highest rate of the downstream jobs
     bool is_stale;     // the job table changed, so the downstream list must be rebuilt
     // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
@@ -83,6 +87,7 @@ struct completions_view {            // the completions relevant to one downstre
 
 struct completions_found { // a run that upstream results have triggered, and the results that triggered it
     struct hash cause;
+    struct ledger_root root; // not set by completions_find()
     size_t chosen[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
 };

@@ -7,12 +7,13 @@
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 
 #include <string.h>
@@ -25,23 +26,14 @@ enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *so
                                                              : DEFINITION_CRON;
 }
 
-// Returns the kind of the occurrence's trigger. Of a replaced schedule's runs without a due time, only those
-// of custom events continue (job/run_version.h).
-static enum definition_trigger_kind kind_of(const struct trigger_sources *sources, const struct job *job,
-                                            const struct attempts_key *key)
-{
-    return key->schedule_version == job->spec.schedule_version
-               ? cause_trigger_kind(sources, job, key->trigger)
-               : DEFINITION_EVENT;
-}
-
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key)
 {
-    if (kind_of(sources, job, key) != DEFINITION_BOOT)
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, sources->jobs, job, key);
+    if (!trigger || trigger->kind != DEFINITION_BOOT)
         return sources->self->wall_ms;
-    uint64_t delay_ms = jobs_definition(sources->jobs, job)->triggers[key->trigger].delay_ms;
-    return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, delay_ms);
+    return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, trigger->delay_ms);
 }
 
 static struct ledger_root derive_root(const struct trigger_sources *sources, const struct job *job,
@@ -55,7 +47,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
             root = row->body.root;
         else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-    } else if (kind_of(sources, job, key) == DEFINITION_AFTER) {
+    } else if (run_version_trigger_kind(sources->jobs, job, key) == DEFINITION_AFTER) {
         completions_root(sources, job, key, &root);
     } else {
         const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
@@ -98,9 +90,10 @@ struct bytes cause_find_record(const struct trigger_sources *sources, const stru
     return record.size <= LIMIT_CAUSE_RECORD_SIZE_MAX ? record : (struct bytes){0};
 }
 
-enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job,
+                            const struct attempts_key *key)
 {
-    switch (cause_trigger_kind(sources, job, trigger)) {
+    switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_BOOT:
         return FRAME_BOOT;
     case DEFINITION_MEMBER:
@@ -132,6 +125,14 @@ bool cause_is_known(const struct trigger_sources *sources, const struct job *job
     return attempts_find(&job->attempts, &key) != NULL;
 }
 
+bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key)
+{
+    struct attempts_key earlier = *key;
+    earlier.schedule_version--;
+    const struct attempts_row *due = attempts_find(&job->attempts, &earlier);
+    return due && due->attempt_count;
+}
+
 size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
 {
     size_t count = 0;
@@ -148,7 +149,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
 {
     const struct member_events_change *change;
     struct hash boot;
-    switch (kind_of(sources, job, key)) {
+    switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_EVENT:
         return event_set_find(&sources->self->events, &key->cause) != NULL;
     case DEFINITION_MEMBER:
@@ -167,9 +168,9 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
 const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {
-    if (!attempts_is_event(key))
+    if (!attempts_is_event(key) || !run_version_is_of_schedule(job, key))
         return NULL;
-    enum definition_trigger_kind kind = kind_of(sources, job, key);
+    enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
                              kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
@@ -178,14 +179,10 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
 struct reason cause_explain(const struct trigger_sources *sources, const struct job *job,
                             const struct attempts_key *key)
 {
-    switch (kind_of(sources, job, key)) {
+    switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_BOOT:
         return reason_make(REASON_BY_BOOT);
     case DEFINITION_EVENT:
-        // The schedule may have been edited during a run for changed files.
-        if (cause_trigger_kind(sources, job, key->trigger) == DEFINITION_FILE &&
-            !event_set_find(&sources->self->events, &key->cause))
-            return reason_make(REASON_BY_FILE);
         return custom_events_explain(sources, &key->cause);
     case DEFINITION_MEMBER:
         return member_events_explain(sources, &key->cause);

@@ -26,14 +26,18 @@ enum {
 // Returns the kind of a trigger, or DEFINITION_CRON if the job no longer has that trigger.
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger);
-// Returns the kind of event (boot, file change, ...) to report to the runner when this trigger starts a run.
-enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+// Returns the kind of event (boot, file change, ...) to report to the runner for this occurrence.
+enum frame_cause cause_kind(const struct trigger_sources *sources, const struct job *job,
+                            const struct attempts_key *key);
 struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause);
 
 // Returns true if the job's attempt table already contains this occurrence of the trigger.
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);
+// Returns true if the same cause was claimed under the previous schedule, by a node that had not yet received
+// the edit. That run finishes, so the cause must not fire again.
+bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key);
 // Returns true if `due` is an occurrence of this trigger, in the job's current schedule, that has at least
 // one attempt. Only event-triggered occurrences count, and not their individual tasks.
 bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger);
@@ -58,6 +62,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
                     const struct attempts_key *key, struct frame_start *start);
 // Returns the reason if a blackout forbids starting the occurrence now, or NULL. Always returns NULL for
 // custom events and upstream results, whose own timestamps were checked against the blackouts earlier.
+// The blackouts of a replaced schedule are left to the runner.
 const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
 // Returns what triggered the occurrence: "boot", "event main/deploy from anna".

@@ -2,7 +2,7 @@
 // the timer for re-evaluating them.
 //
 // A job can be triggered when:
-// - this machine boots (boot_cause.h)
+// - this machine boots (ledger/boot_cause.h)
 // - an operator or a node emits a custom event (custom_events.h)
 // - a node joins, leaves or dies (member_events.h)
 // - an upstream job finishes (job_completions.h)
@@ -13,13 +13,13 @@
 #define NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
 
 #include "node/core/alerts/job_health.h"
-#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/pending_summaries.h"
 #include "node/core/triggers/sources/stored_joins.h"
+#include "node/ledger/boot_cause.h"
 #include "proto/base/bytes.h"
 
 struct trigger_check {               // boot state and the trigger evaluation timer

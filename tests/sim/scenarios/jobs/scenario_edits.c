@@ -2,6 +2,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "proto/reason/reason.h"
+#include "tests/sim/world/sim_runner.h"
 
 static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
 
@@ -215,6 +216,193 @@ static void retry_moves_to_the_current_version_on_a_node_that_the_old_one_exclud
     scenario_end(sim);
 }
 
+// --- causes that no operator has signed ---
+
+static const char *const UPSTREAM[] = {"main/up", "main/other"};
+static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1};
+static const struct definition_trigger AFTER_BOTH = {
+    .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 2, .all = true, .expression = "0 * * * *"};
+static const struct definition_trigger ON_FILE = {
+    .kind = DEFINITION_FILE, .path = "/spool", .changes = DEFINITION_FILE_CREATE};
+static const struct definition_trigger ON_BOOT = {.kind = DEFINITION_BOOT};
+static const struct definition_trigger ON_DEATH = {
+    .kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD, .node = "n4"};
+static const struct definition_trigger ON_NODE_EVENT = {
+    .kind = DEFINITION_EVENT, .name = "main/usb", .from = DEFINITION_FROM_NODES};
+
+static void ignore_frame(struct sim_witness *witness, const struct frame *frame)
+{
+    (void)witness, (void)frame;
+}
+
+static void ignore_start(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
+                         const struct ledger_occurrence *occurrence)
+{
+    (void)witness, (void)node, (void)run, (void)occurrence;
+}
+
+// Starts four nodes, and fires the job's trigger once. Without one, the job gets an interval that counts from
+// the end of a run. Returns at 10:01:30, when the run has been due for a while.
+static struct sim *begin_and_fire(struct sim_job job)
+{
+    static struct sim_witness witness = {ignore_frame, ignore_start}; // makes the runners ask for proofs
+    job.from_end = !job.waits;
+    job.every_ms = job.waits ? 0 : SECONDS(50);
+    job.not_after_ms = job.waits ? 0 : scenario_time("2026-09-22 10:01:20");
+    job.node = job.waits == &ON_FILE || job.waits == &ON_BOOT ? "n1" : NULL;
+    struct sim *sim = begin(4, 1, job);
+    struct sim_node *first = sim->nodes[0];
+    sim->witness = &witness;
+    for (size_t i = 0; job.waits && i < job.waits->job_count; i++)
+        scenario_define(first, &(struct sim_job){.name = i ? "other" : "up",
+                                                 .at_ms = scenario_time("2026-09-22 10:01:00")});
+    scenario_until(sim, "2026-09-22 10:01:00");
+    if (job.waits == &ON_FILE)
+        sim_runner_send(&first->runner, &(struct frame){.kind = FRAME_FILE_CHANGED,
+                                                        .file_change = "a.csv",
+                                                        .batch = FRAME_BATCH_WAITING,
+                                                        .start = {.definition = current_version(sim),
+                                                                  .cause = FRAME_FILE,
+                                                                  .cause_record = {{1}},
+                                                                  .attempt = 1}});
+    if (job.waits == &ON_BOOT) {
+        sim_node_power_cut(first);
+        sim_node_switch_on(first);
+    }
+    if (job.waits == &ON_DEATH)
+        sim_node_power_cut(sim->nodes[3]);
+    if (job.waits == &ON_NODE_EVENT)
+        assert_int_equal(sim_client_put(sim, first, sim_job_emit_as(sim, first, "usb", HOURS(1))),
+                         SIM_PUT_ADDED);
+    scenario_until(sim, "2026-09-22 10:01:30");
+    return sim;
+}
+
+// Gives the job a command that succeeds at once. A new schedule has no trigger of the old kind, except that a
+// watched path stays, because its batches would go with it.
+static void edit(struct sim *sim, bool is_new_schedule)
+{
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.work[0] = NULL;
+    if (is_new_schedule && job.waits == &ON_FILE)
+        job.not_before_ms = scenario_time("2026-09-22 09:00:00");
+    else if (is_new_schedule)
+        job = (struct sim_job){.name = "work",
+                               .waits = &ON_DEPLOY,
+                               .node = job.node,
+                               .parts = job.parts,
+                               .retry_times = job.retry_times,
+                               .retry_delay_ms = job.retry_delay_ms};
+    scenario_define(scenario_other(sim, NULL), &job);
+    sim_run(sim, SECONDS(5));
+}
+
+static void retry_keeps_its_version_with_every_trigger(void **state)
+{
+    (void)state;
+    static const struct {
+        const struct definition_trigger *trigger;
+        enum disturbance last; // the cause does not survive the later ones, edited or not
+    } cases[] = {{&AFTER, FAILOVER}, {&AFTER_BOTH, FAILOVER},    {&ON_FILE, REBOOT}, {&ON_BOOT, RESTART},
+                 {&ON_DEATH, CALM},  {&ON_NODE_EVENT, FAILOVER}, {NULL, FAILOVER}};
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        for (enum disturbance how = CALM; how <= cases[i / 2].last; how++) {
+            struct sim *sim = begin_and_fire((struct sim_job){.waits = cases[i / 2].trigger,
+                                                              .retry_times = 2,
+                                                              .retry_delay_ms = 60000,
+                                                              .work = {"fails=2"}});
+            const struct hash first = current_version(sim);
+            assert_int_equal(scenario_starts(sim, "work"), 1);
+            edit(sim, i % 2);
+            disturb(sim, how);
+            sim_run(sim, MINUTES(3));
+            if (starts_under(sim, first) != 3 || outcome(sim) != LEDGER_OK)
+                fail_msg("case %zu, disturbance %d: %zu starts under the old version, outcome %s", i, how,
+                         starts_under(sim, first), ledger_status_text(outcome(sim)));
+            assert_int_equal(scenario_starts(sim, "work"), 3);
+            scenario_end(sim);
+        }
+    }
+}
+
+static void remaining_shards_run_after_their_dependency_is_removed(void **state)
+{
+    (void)state;
+    for (enum disturbance how = CALM; how < DISTURBANCE_COUNT; how++) {
+        struct sim *sim = begin_and_fire((struct sim_job){
+            .waits = &AFTER, .parts = {.kind = SPREAD_SHARDS, .count = 9}, .work = {"for=40000"}});
+        const struct hash first = current_version(sim);
+        edit(sim, true);
+        disturb(sim, how);
+        sim_run(sim, MINUTES(5));
+        assert_true(scenario_starts(sim, "work") >= 9);
+        assert_int_equal(starts_under(sim, first), scenario_starts(sim, "work"));
+        assert_int_equal(outcome(sim), LEDGER_OK);
+        scenario_end(sim);
+    }
+}
+
+static void queued_downstream_run_keeps_its_version(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, 1, (struct sim_job){.waits = &AFTER, .work = {"for=1000"}});
+    const struct hash first = current_version(sim);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "up", .at_ms = scenario_time("2026-09-22 10:01:00"), .work = {"for=5000"}});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "hog",
+                                                     .at_ms = scenario_time("2026-09-22 10:01:02"),
+                                                     .work = {"for=120000"}});
+    scenario_until(sim, "2026-09-22 10:01:30");
+    assert_int_equal(scenario_starts(sim, "work"), 0);
+    edit(sim, true);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(starts_under(sim, first), 1);
+    assert_int_equal(outcome(sim), LEDGER_OK);
+    scenario_end(sim);
+}
+
+// The owner has not received the edit when the upstream job ends, so both schedules see the result.
+static void result_after_an_edit_in_transit_starts_one_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(
+        1, 1,
+        (struct sim_job){.waits = &AFTER, .retry_times = 1, .retry_delay_ms = 30000, .work = {"fails=1"}});
+    const struct hash first = current_version(sim);
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "up", .at_ms = scenario_time("2026-09-22 10:01:00")});
+    scenario_until(sim, "2026-09-22 10:00:59");
+    job.not_before_ms = scenario_time("2026-09-22 09:00:00");
+    const struct sim_record record = sim_job_define(sim, &job);
+    sim_run(sim, SECONDS(3));
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "work"), 2);
+    assert_int_equal(starts_under(sim, first), 2);
+    scenario_end(sim);
+}
+
+static void unsigned_cause_moves_to_the_current_version_a_day_after_the_edit(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, 1,
+                            (struct sim_job){.waits = &ON_BOOT,
+                                             .node = "n1",
+                                             .retry_times = 2,
+                                             .retry_delay_ms = HOURS(13),
+                                             .work = {"fails=2"}});
+    const struct hash first = current_version(sim);
+    disturb(sim, REBOOT);
+    sim_run(sim, MINUTES(1));
+    edit(sim, false);
+    sim_run(sim, HOURS(26) + MINUTES(1));
+    assert_int_equal(starts_under(sim, first), 2);
+    assert_int_equal(starts_under(sim, current_version(sim)), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +413,11 @@ int main(void)
         cmocka_unit_test(retry_follows_the_current_number_of_retries),
         cmocka_unit_test(remaining_shards_run_after_their_number_is_changed),
         cmocka_unit_test(retry_moves_to_the_current_version_on_a_node_that_the_old_one_excludes),
+        cmocka_unit_test(retry_keeps_its_version_with_every_trigger),
+        cmocka_unit_test(remaining_shards_run_after_their_dependency_is_removed),
+        cmocka_unit_test(queued_downstream_run_keeps_its_version),
+        cmocka_unit_test(result_after_an_edit_in_transit_starts_one_run),
+        cmocka_unit_test(unsigned_cause_moves_to_the_current_version_a_day_after_the_edit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

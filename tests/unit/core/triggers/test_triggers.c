@@ -1,7 +1,7 @@
 // test_triggers.c - tests that boot, file and membership events each trigger a job exactly once.
-#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/boot_cause.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>

@@ -75,7 +75,7 @@ static void replaced_definition_starts_only_what_was_due_before_the_edit(void **
     support_attack_denied(runner, &old, 1, "deleted");
 }
 
-static void replaced_definition_needs_a_signed_time_and_an_edit_in_the_past(void **state)
+static void replaced_definition_needs_an_earlier_due_time_and_an_edit_in_the_past(void **state)
 {
     struct support_runner *runner = *state;
     const struct definition_trigger from_end = {
@@ -87,7 +87,7 @@ static void replaced_definition_needs_a_signed_time_and_an_edit_in_the_past(void
     strcpy(definition.name, "unsigned");
     definition.triggers = &from_end;
     old = support_attack_define(runner, &definition);
-    replace(runner, definition, &old.definition, old.due_ms);
+    replace(runner, definition, &old.definition, old.due_ms - 1);
     support_attack_denied(runner, &old, 4, "due before");
 }
 
@@ -507,7 +507,7 @@ int main(int argc, char **argv)
         TEST(withdrawn_or_stale_leave_request_is_ignored),
         TEST(superseded_definition_is_denied),
         TEST(replaced_definition_starts_only_what_was_due_before_the_edit),
-        TEST(replaced_definition_needs_a_signed_time_and_an_edit_in_the_past),
+        TEST(replaced_definition_needs_an_earlier_due_time_and_an_edit_in_the_past),
         TEST(replaced_definition_is_denied_on_a_node_that_the_edit_excludes),
         TEST(revoking_the_signer_of_either_version_stops_a_replaced_definition),
         TEST(rollout_task_starts_until_the_next_due_time),

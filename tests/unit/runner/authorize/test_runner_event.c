@@ -11,8 +11,8 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/member_change_hash.h"
+#include "node/ledger/boot_cause.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/runner/support_attack.h"
 
@@ -326,6 +326,76 @@ static void invalid_or_repeated_alert_is_denied(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
+// --- replaced definitions ---
+
+// Feeds a job with this trigger, and a second version that replaced it at `edit_ms`. Returns a START for the
+// first version, without a cause.
+static struct frame_start define_replaced(struct support_runner *runner, const char *name,
+                                          const struct definition_trigger *trigger, int64_t edit_ms)
+{
+    struct definition definition = support_runner_definition(runner, name, "true");
+    definition.triggers = trigger;
+    definition.spread = DEFINITION_SPREAD_ALL;
+    definition.since = stamp_of_wall_ms(edit_ms - 3600000);
+    struct frame_start start = support_attack_define(runner, &definition);
+    const struct definition_replaced replaced = {start.definition, edit_ms};
+    definition.version = 2;
+    definition.replaced = &replaced;
+    definition.replaced_count = 1;
+    (void)support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.targeted = true;
+    return start;
+}
+
+static void replaced_definition_starts_only_for_an_earlier_boot_or_node_event(void **state)
+{
+    struct support_runner *runner = *state;
+    const int64_t wall_ms = clock_wall_ms(), booted_ms = boot_due_ms(wall_ms, clock_boottime_ns(), 0);
+    struct definition_trigger trigger = {.kind = DEFINITION_BOOT};
+    struct frame_start start = define_replaced(runner, "booted-later", &trigger, booted_ms - 5000);
+    start.cause_record = this_boot(&runner->self);
+    support_attack_denied(runner, &start, 4, "due before");
+    start.definition = define_replaced(runner, "booted-earlier", &trigger, wall_ms).definition;
+    support_attack_started(runner, &start);
+    trigger = LISTENS;
+    trigger.from = DEFINITION_FROM_NODES;
+    start = define_replaced(runner, "deploy", &trigger, wall_ms - 5000);
+    struct event_record event = deploy_event("deploy");
+    event.authority_number = 0;
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_denied(runner, &start, 4, "due before");
+    event.stamp = stamp_of_wall_ms(wall_ms - 6000);
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_started(runner, &start);
+}
+
+static void forgeable_cause_starts_a_replaced_definition_for_a_day(void **state)
+{
+    struct support_runner *runner = *state;
+    const int64_t limit_ms = clock_wall_ms() - LIMIT_REPLACED_UNSIGNED_MS;
+    struct definition_trigger trigger = {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD};
+    struct frame_start start = define_replaced(runner, "old", &trigger, limit_ms - 1000);
+    start.member = (struct frame_member){DEFINITION_MEMBER_DEAD, runner->self, 3, 0};
+    start.cause_record = member_change_cause(&start.member);
+    support_attack_denied(runner, &start, 4, "too long ago");
+    start.definition = define_replaced(runner, "recent", &trigger, limit_ms + 600000).definition;
+    support_attack_started(runner, &start);
+    trigger = (struct definition_trigger){.kind = DEFINITION_EVERY, .period_ms = 1000, .from_end = true};
+    start = define_replaced(runner, "old-interval", &trigger, limit_ms - 1000);
+    start.due_ms = limit_ms - 2000;
+    support_attack_denied(runner, &start, 4, "too long ago");
+    start = define_replaced(runner, "interval", &trigger, limit_ms + 600000);
+    start.due_ms = limit_ms + 600001;
+    support_attack_denied(runner, &start, 4, "due before");
+    start.due_ms = limit_ms;
+    support_attack_started(runner, &start);
+    trigger = (struct definition_trigger){.kind = DEFINITION_ALERT, .changes = DEFINITION_OF_ALL};
+    start = define_replaced(runner, "channel", &trigger, clock_wall_ms());
+    start.cause_record = alert_encode(&(struct alert){.kind = ALERT_FAILING, .at_ms = 1});
+    support_attack_denied(runner, &start, 4, "due before");
+}
+
 int main(int argc, char **argv)
 {
     if (support_runner_relay(argc, argv))
@@ -345,6 +415,8 @@ int main(int argc, char **argv)
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(unmatched_or_forged_membership_event_is_denied),
         TEST(invalid_or_repeated_alert_is_denied),
+        TEST(replaced_definition_starts_only_for_an_earlier_boot_or_node_event),
+        TEST(forgeable_cause_starts_a_replaced_definition_for_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

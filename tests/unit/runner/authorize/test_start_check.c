@@ -2,7 +2,7 @@
 // limits, the rate limit and a non-root agent.
 //
 // test_runner_attack.c and test_runner_due.c test all other rules through the runner's socket.
-#include "node/core/triggers/sources/boot_cause.h"
+#include "node/ledger/boot_cause.h"
 #include "node/runner/authorize/start_check.h"
 
 #include <fcntl.h>

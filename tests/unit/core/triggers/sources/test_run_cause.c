@@ -1,8 +1,8 @@
 // test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and
 // descriptions.
 #include "node/calendar/time_zone_tzif.h"
-#include "node/core/triggers/sources/boot_cause.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
@@ -78,7 +78,9 @@ static void each_trigger_kind_has_its_own_description(void **state)
         support_core_init(core);
         struct job *job = job_on(kinds[i].kind);
         const struct attempts_key key = cause_key(&core->sources, job, 0, &cause);
-        assert_int_equal(cause_kind(&core->sources, job, 0), kinds[i].cause);
+        assert_int_equal(cause_kind(&core->sources, job,
+                                    &(struct attempts_key){.schedule_version = job->spec.schedule_version}),
+                         kinds[i].cause);
         text = reason_text(cause_explain(&core->sources, job, &key).packed);
         assert_memory_equal(text.text, kinds[i].prefix, strlen(kinds[i].prefix));
     }

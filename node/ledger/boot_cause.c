@@ -1,4 +1,4 @@
-#include "node/core/triggers/sources/boot_cause.h"
+#include "node/ledger/boot_cause.h"
 
 struct hash boot_cause(const uint8_t boot[BOOT_ID_SIZE], const struct node_id *node)
 {

@@ -4,8 +4,8 @@
 // A job with a boot trigger runs on each of its nodes once per machine boot (not per agent start). The run's
 // `cause` is a hash of the kernel's random boot id and the node id. The runner reads the boot id itself, so
 // it can verify independently that a start request belongs to the current boot.
-#ifndef NODE_CORE_TRIGGERS_SOURCES_BOOT_CAUSE_H
-#define NODE_CORE_TRIGGERS_SOURCES_BOOT_CAUSE_H
+#ifndef NODE_LEDGER_BOOT_CAUSE_H
+#define NODE_LEDGER_BOOT_CAUSE_H
 
 #include "proto/base/ids.h"
 
