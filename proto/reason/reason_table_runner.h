@@ -196,7 +196,10 @@
     ROW(WATCH_DIED, OTHER, "cannot watch {path}: the watcher process keeps dying") \
     ROW(WATCH_NOT_SAVED, OTHER, "cannot save the changes of {path} in the agent's directory: {error}") \
     ROW(WATCH_BACKLOG, OTHER, "changes of {path} are waiting: {count:number} runs for earlier ones are unfinished") \
-    ROW(WATCH_DROPPED, OTHER, "an edit removed the trigger before {count:number} changed files had run: {path}") \
+    ROW(WATCH_DROPPED, OTHER, "the trigger was removed from this node before {count:number} changed files had run: {path}") \
+    ROW(WATCH_DROPPED_UNCHECKED, OTHER, \
+        "the trigger was removed from this node, and its path could not be checked for more than the {count:number} " \
+        "known changes: {path}") \
     ROW(WATCH_NEVER_READY, OTHER, \
         "waiting for {path}: open for writing or changing for over {wait:duration}|; see --file-on write") \
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \

@@ -99,7 +99,7 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
         struct job *job = schedule->jobs->items[i];
         if (!job->row || !hash_equal(&job->spec.definition_id, &frame->start.definition))
             continue;
-        // The trigger belonged to a replaced schedule
+        // The trigger belonged to a replaced schedule, unless only the job's nodes have changed
         struct attempts_key key = cause_key(schedule->sources, job, 0, token);
         key.schedule_version -= key.schedule_version > 1;
         const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};

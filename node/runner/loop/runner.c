@@ -400,6 +400,13 @@ static void update_addresses(struct runner *runner)
     child_kill(&runner->child, "a configured host name resolves to a new address");
 }
 
+// Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
+static bool is_placed_elsewhere(const struct check *check, int outcome)
+{
+    const enum reason_code code = outcome == CHECK_DENIED ? reason_code(check->reason.packed) : REASON_NONE;
+    return code == REASON_SELECTOR_MISMATCH || code == REASON_WRONG_NODE || code == REASON_NODE_EXCLUDED;
+}
+
 // Starts or stops the watcher of a file trigger. It runs only while the job is authorized on this node and
 // the job's user exists.
 static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
@@ -412,6 +419,8 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
     item->is_paused = check.is_paused;
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
+    else if (is_placed_elsewhere(&check, outcome) && item->state.log.fd >= 0)
+        watchers_drop(item, &item->definition);
     else if (outcome != 0 || check.user_error)
         watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);
     else
@@ -427,11 +436,22 @@ static void authorize_last_scan(struct runner *runner, struct watchers_item *ite
     const struct frame_start start = {.definition = item->dropped_by};
     context.allows_pause = true;
     int outcome = check_eligibility(&check, &context, &start);
+    if (is_placed_elsewhere(&check, outcome))
+        outcome = 0;
     if (now_ms >= item->last_scan_until_ms || outcome == CHECK_DENIED)
         watchers_scan_dropped(&runner->watchers, item, NULL, now_ms);
     else if (outcome == 0 && !check.user_error)
         watchers_scan_dropped(&runner->watchers, item, &check.user, now_ms);
     check_deinit(&check);
+}
+
+// Asks for the definition of a state that was loaded from disk. The network process sends it unasked only if
+// the job still has a file trigger on this node.
+static void request_definition(struct runner *runner, const struct watchers_item *item)
+{
+    const struct hash *latest = watchers_latest_definition(&runner->watchers, item);
+    if (latest)
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = *latest});
 }
 
 static void update_watches(struct runner *runner, uint64_t now_ms)
@@ -443,6 +463,8 @@ static void update_watches(struct runner *runner, uint64_t now_ms)
             authorize_watch(runner, item, now_ms);
         else if (item->last_scan_until_ms && !runner->is_stopping)
             authorize_last_scan(runner, item, now_ms);
+        else if (hash_is_zero(&item->dropped_by) && !runner->is_stopping)
+            request_definition(runner, item);
     }
     watchers_tick(&runner->watchers);
 }

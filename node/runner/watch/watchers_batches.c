@@ -64,7 +64,9 @@ static void report_dropped(struct watchers *watchers, const struct watchers_item
     frame.start.definition = item->dropped_by;
     frame.start.cause_record = watch_state_id(state);
     reason_copy(frame.reason, sizeof frame.reason,
-                reason_make(REASON_WATCH_DROPPED, watch_state_count_waiting(state), state->path).packed);
+                reason_make(item->is_unchecked ? REASON_WATCH_DROPPED_UNCHECKED : REASON_WATCH_DROPPED,
+                            watch_state_count_waiting(state), state->path)
+                    .packed);
     child_send(watchers->child, &frame);
 }
 
@@ -162,8 +164,7 @@ void watchers_tick(struct watchers *watchers)
         if (!item->state.log.is_syncing)
             watch_state_compact_if_large(&item->state);
         report_status(watchers, item);
-        if (!hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
-            watch_state_count_waiting(&item->state))
+        if (watchers_has_dropped_changes(item))
             report_dropped(watchers, item);
     }
 }

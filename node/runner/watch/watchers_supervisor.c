@@ -185,6 +185,24 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
     }
 }
 
+void watchers_drop(struct watchers_item *item, const struct hash *definition)
+{
+    const struct hash dropped_by = *definition; // may point into the item
+    if (hash_is_zero(&item->dropped_by)) {
+        watchers_disable(item, REASON_NONE, "");
+        item->last_scan_until_ms = clock_now_ms() + WATCHERS_LAST_SCAN_MS;
+        item->is_unchecked = true;
+    }
+    item->definition = (struct hash){{0}};
+    item->dropped_by = dropped_by;
+}
+
+bool watchers_has_dropped_changes(const struct watchers_item *item)
+{
+    return !hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
+           (item->is_unchecked || watch_state_count_waiting(&item->state));
+}
+
 bool watchers_register(struct watchers *watchers, const struct hash *definition)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -201,12 +219,7 @@ bool watchers_register(struct watchers *watchers, const struct hash *definition)
             item->is_reported = false; // the network process may have restarted and lost the status
             has_some = true;
         } else if (is_of_job(item, &decoded) && item->state.log.fd >= 0) {
-            if (hash_is_zero(&item->dropped_by)) {
-                watchers_disable(item, REASON_NONE, "");
-                item->last_scan_until_ms = clock_now_ms() + WATCHERS_LAST_SCAN_MS;
-            }
-            item->definition = (struct hash){{0}};
-            item->dropped_by = *definition;
+            watchers_drop(item, definition);
         } else if (is_of_job(item, &decoded)) {
             delete_item(watchers, i);
         }
@@ -225,13 +238,24 @@ void watchers_settle_dropped(struct watchers *watchers, const struct hash *token
     }
 }
 
-static bool is_job_deleted(const struct watchers *watchers, const struct watch_state *state)
+static const struct rollback_entry *find_job(const struct watchers *watchers, const struct watch_state *state)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    const struct rollback_entry *latest =
-        name_split_job(state->job, namespace_name, name)
-            ? rollback_find(&watchers->verified->rollback, namespace_name, name)
-            : NULL;
+    return name_split_job(state->job, namespace_name, name)
+               ? rollback_find(&watchers->verified->rollback, namespace_name, name)
+               : NULL;
+}
+
+const struct hash *watchers_latest_definition(const struct watchers *watchers,
+                                              const struct watchers_item *item)
+{
+    const struct rollback_entry *latest = find_job(watchers, &item->state);
+    return latest && latest->definition.incarnation ? &latest->definition.by.id : NULL;
+}
+
+static bool is_job_deleted(const struct watchers *watchers, const struct watch_state *state)
+{
+    const struct rollback_entry *latest = find_job(watchers, state);
     return latest && rollback_incarnation(latest) > state->incarnation;
 }
 
@@ -240,7 +264,7 @@ void watchers_prune(struct watchers *watchers, bool is_stopping)
     for (size_t i = watchers->count; i-- > 0;) {
         struct watchers_item *item = watchers->items[i];
         const bool is_empty = !hash_is_zero(&item->dropped_by) && !item->last_scan_until_ms &&
-                              !watch_state_count_waiting(&item->state);
+                              !watchers_has_dropped_changes(item);
         if (is_empty || is_job_deleted(watchers, &item->state)) {
             delete_item(watchers, i);
         } else if (is_stopping ||
@@ -428,6 +452,7 @@ static bool handle_report(struct watchers *watchers, struct watchers_item *item,
         !file_list_decode(bytes_of(report->entries, report->size), &files))
         return false;
     if (report->type == WATCH_REPORT_STATUS && item->last_scan_until_ms) { // a scan ends with its status
+        item->is_unchecked = report->problem && report->problem != ENOENT;
         end_last_scan(item);
         return true;
     }

@@ -38,9 +38,11 @@ enum {
 struct watchers_item { // one file trigger of one job
     struct watch_state state;
     struct hash definition; // the job's current definition, or zero if it has not been received yet
-    // The current definition if it no longer has this trigger, otherwise zero. `definition` is then zero.
+    // The current definition if it no longer has this trigger on this node, otherwise zero. `definition` is
+    // then zero.
     struct hash dropped_by;
     uint64_t last_scan_until_ms; // nonzero while the path of a dropped trigger awaits its last scan
+    bool is_unchecked; // the last scan failed or timed out, so more files may have changed than are pending
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;
@@ -97,8 +99,16 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
 // Stops the watcher of a job that may not run on this node. `user_error` says why the job's user could not be
 // looked up, or is REASON_NONE.
 void watchers_disable(struct watchers_item *item, enum reason_code user_error, const char *user);
+// Ends a trigger that `definition`, the job's current one, no longer has on this node. Its state is deleted
+// once the changes that wait in it have a record. The state must have a log.
+void watchers_drop(struct watchers_item *item, const struct hash *definition);
+// Returns true if the trigger was dropped and scanned, and its changes need a record.
+bool watchers_has_dropped_changes(const struct watchers_item *item);
+// Returns the id of the latest definition of the item's job, or NULL if none is known.
+const struct hash *watchers_latest_definition(const struct watchers *watchers,
+                                              const struct watchers_item *item);
 // Starts the last scan of a dropped trigger's path as `user`, to count the changes that no watcher has
-// reported. A NULL `user` means that the job may not run here, and ends the scan.
+// reported. A NULL `user` means that the scan is not allowed or has timed out, and ends it.
 void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item, const struct account *user,
                            uint64_t now_ms);
 // Deletes the state whose dropped changes were reported under `token`, if there is one.

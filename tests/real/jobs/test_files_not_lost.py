@@ -97,6 +97,29 @@ class FilesNotLost(fleet_case.FleetCase):
         fleet.wait_until(lambda: not self.state(), 20, "the old states are deleted")
         self.assertEqual(len(self.one.runs("ingest")), 1)
 
+    def test_files_of_a_job_that_moves_to_another_node_are_recorded_as_missed(self):
+        two = self.fleet.join("two", self.one)
+        self.add(quiet="1h")
+        self.write("unsettled")
+        self.one.run("set", "ingest", "--file", self.fleet.path("other"), "--node", "two")
+        missed = fleet.wait_until(lambda: two.ended("ingest", "missed"), 20, "the change is recorded")
+        self.assertIn("before 1 changed files", missed[0]["reason"])
+        fleet.wait_until(lambda: not self.state(), 20, "the old state is deleted")
+        self.one.run("set", "ingest", "--file", self.folder, "--node", "one")
+        fleet.wait_until(lambda: self.state() and self.state()[0][0] > 100, 20, "the path is watched")
+        self.write("only the node changes")
+        self.one.run("set", "ingest", "--node", "two")
+        fleet.wait_until(lambda: len(two.ended("ingest", "missed")) == 2, 20, "the change is recorded")
+
+    def test_failed_last_scan_is_recorded_even_after_a_crash(self):
+        self.add(quiet="1h", user="nobody")
+        os.chmod(self.folder, 0o700)
+        self.one.run("set", "ingest", "--unset", "file", "--every", "30d")
+        self.one.kill()
+        self.one.start()
+        missed = fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 20, "the failed scan is recorded")
+        self.assertEqual([row["reason_code"] for row in missed], ["watch_dropped_unchecked"])
+
     def test_oldest_kept_file_list_is_evicted(self):
         self.add(quiet="1ms", before=f"test -e {self.gate} || exit 1")
         failed = lambda: self.one.ended("ingest", "failed")
