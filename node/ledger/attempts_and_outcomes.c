@@ -555,7 +555,8 @@ bool attempts_was_evicted(const struct attempt_table *table, const struct attemp
     return false;
 }
 
-void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count)
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count,
+                           uint64_t noted)
 {
     AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
     AUTO_FREE bool *is_evicted = base_alloc(table->count + 1, sizeof *is_evicted);
@@ -566,8 +567,9 @@ void attempts_evict_oldest(struct attempt_table *table, const struct node_id *no
     qsort(found, found_count, sizeof *found, by_settled);
     for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
-        if (!hash_is_zero(&table->items[found[i].index].key.cause))
-            note_evicted(table, &table->items[found[i].index]);
+        const struct attempts_row *due = &table->items[found[i].index];
+        if (due->key.trigger < LIMIT_TRIGGER_COUNT_MAX && noted >> due->key.trigger & 1)
+            note_evicted(table, due);
     }
     for (size_t i = 0; i < table->count; i++) {
         if (is_evicted[i])

@@ -82,8 +82,8 @@ struct attempts_row { // one occurrence and its attempts
 struct attempt_table {
     struct attempts_row *items; // owned, sorted by key
     size_t count, capacity;
-    // Owned ring of the last ATTEMPTS_CAUSE_COUNT occurrences with a cause that attempts_evict_oldest() has
-    // removed; NULL until the first
+    // Owned ring of the last ATTEMPTS_CAUSE_COUNT occurrences that attempts_evict_oldest() has
+    // noted; NULL until the first
     struct attempts_evicted *evicted;
     size_t evicted_count; // including those that have left the ring
     // Latest end of an occurrence that has left the ring, or 0
@@ -138,9 +138,11 @@ void attempts_remove(struct attempt_table *table, const struct attempts_key *key
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep);
 
 // Removes up to `count` finished occurrences whose attempts all count for `node` (attempts_count_of), those
-// that finished first. Fan-out runs and their tasks are left to attempts_evict().
-void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count);
-// Returns true if attempts_evict_oldest() has removed this occurrence with a cause. Knows of all that ended
+// that finished first. Fan-out runs and their tasks are left to attempts_evict(). Occurrences of the triggers
+// in the bit set `noted` are noted for attempts_was_evicted().
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count,
+                           uint64_t noted);
+// Returns true if attempts_evict_oldest() has removed and noted this occurrence. Knows of all that ended
 // after `forgotten_ms`.
 bool attempts_was_evicted(const struct attempt_table *table, const struct attempts_key *key);
 

@@ -147,6 +147,18 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
 
+// Returns the bit set of the job's `after` triggers. Only their evicted runs are noted, so that thousands of
+// other runs cannot make a later owner unsure whether an upstream result still waits.
+static uint64_t dependency_triggers(const struct ingest *ingest, const struct job *job)
+{
+    static_assert(LIMIT_TRIGGER_COUNT_MAX <= 64, "one bit per trigger");
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    uint64_t triggers = 0;
+    for (size_t i = 0; definition && i < definition->trigger_count; i++)
+        triggers |= (uint64_t)(definition->triggers[i].kind == DEFINITION_AFTER) << i;
+    return triggers;
+}
+
 // Makes room in memory for `count` more attempts of `signer`. At the limit, the signer's oldest finished
 // occurrences give way, since they are on disk. Returns false if the limit is taken up by unfinished ones.
 static bool reserve_quota(struct ingest *ingest, struct job *job, const struct node_id *signer,
@@ -160,7 +172,8 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
     size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
     if (needed > quota) {
         // Evict an eighth more than necessary, so that not every record has to do this.
-        attempts_evict_oldest(&job->attempts, signer, needed - quota + quota / 8);
+        attempts_evict_oldest(&job->attempts, signer, needed - quota + quota / 8,
+                              dependency_triggers(ingest, job));
         if (attempts_count_of(&job->attempts, signer) + count > quota)
             return false;
     }

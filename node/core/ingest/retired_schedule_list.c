@@ -28,6 +28,8 @@
 
 void retired_deinit(struct retired_schedules *retired)
 {
+    for (size_t i = 0; i < retired->count; i++)
+        free(retired->items[i].causes.items);
     free(retired->items);
     *retired = (struct retired_schedules){0};
 }
@@ -57,6 +59,7 @@ struct retired_item *retired_find(struct retired_schedules *retired, const char 
 
 void retired_remove(struct retired_schedules *retired, struct retired_item *item)
 {
+    free(item->causes.items);
     SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
 }
 
@@ -113,7 +116,9 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
             raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
     }
     item.added_ms = ingest->self->now_ms;
-    item.check_ms = ingest->self->now_ms + RETIRED_FIRST_MS;
+    // An event must be noted before it expires
+    const bool has_causes = is_present && job->spec.has_event_trigger;
+    item.check_ms = ingest->self->now_ms + (has_causes ? 0 : RETIRED_FIRST_MS);
     *SORTED_INSERT(retired->items, retired->count, retired->capacity, at) = item;
 }
 

@@ -21,6 +21,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_display_rows.h"
 #include "proto/base/arena.h"
@@ -38,6 +39,7 @@ struct item_view { // a retired schedule, rebuilt from its old definition
     struct job job;
     struct definition definition;
     struct arena arena;
+    const struct zone *zone;
     struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
 };
 
@@ -79,6 +81,7 @@ static int view_init(struct item_view *view, struct ingest *ingest, struct retir
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
             return VIEW_OBSOLETE; // this build cannot compile the trigger, so it has no due times
     }
+    view->zone = zone;
     return zone ? 0 : VIEW_NEEDS_ZONE;
 }
 
@@ -121,6 +124,22 @@ static bool is_undecided(const struct item_view *view, size_t trigger)
            due_ms <= view->item->until_ms;
 }
 
+static bool has_causes(const struct retired_item *item)
+{
+    return retired_causes_first_ms(&item->causes) != INT64_MAX;
+}
+
+// Removes an item whose due times and claims all have an outcome, unless it has or may yet get causes.
+static void finish(struct ingest *ingest, const struct item_view *view)
+{
+    struct retired_item *item = view->item;
+    item->is_idle = true;
+    item->check_ms = ingest->self->now_ms + RETIRED_IDLE_MS;
+    if (!has_causes(item) && ingest->self->wall_ms >= retired_causes_until_ms(item, &view->job))
+        retired_remove(&ingest->retired, item);
+}
+
+// Returns true if all due times and claims have an outcome.
 static bool is_done(const struct item_view *view)
 {
     bool is_closed = true, is_undecided_here = false;
@@ -138,12 +157,15 @@ static void send_query(struct ingest *ingest, struct answer *answer, const struc
 {
     int64_t since_ms =
         item->incarnation == RETIRED_UNKNOWN ? item->since_ms : item->until_ms - RETIRED_OPEN_MS;
-    for (size_t i = 0; i < item->trigger_count; i++)
+    for (size_t i = 0; i < item->trigger_count && !item->is_idle; i++)
         since_ms = MIN_OF(since_ms, item->decided_ms[i]);
+    since_ms = MIN_OF(since_ms, retired_causes_first_ms(&item->causes) - RETIRED_OPEN_MS);
+    // The record of a cause is filed under the time at which it was written
+    const int64_t until_ms = MAX_OF(item->until_ms, has_causes(item) ? ingest->self->wall_ms : 0);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
                                  .job = answer->job,
                                  .since_ms = since_ms,
-                                 .until_ms = item->until_ms + CLOCK_HORIZON_MS};
+                                 .until_ms = until_ms + CLOCK_HORIZON_MS};
     history_deinit(&answer->history);
     peer_query_fleet(ingest, answer, &query);
 }
@@ -169,10 +191,17 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
         return;
     }
     int outcome = view_init(&view, ingest, item);
-    if (outcome == VIEW_OBSOLETE || (!outcome && is_done(&view)))
+    if (!outcome)
+        retired_causes_collect(ingest, item, &view.job, view.zone);
+    const bool has_work = !outcome && (has_causes(item) || !(item->is_idle || is_done(&view)));
+    if (outcome == VIEW_OBSOLETE)
         retired_remove(&ingest->retired, item);
-    else if (!outcome && is_responsible(ingest, &view))
+    else if (ingest->self->now_ms < item->added_ms + RETIRED_FIRST_MS)
+        item->check_ms = item->added_ms + RETIRED_FIRST_MS;
+    else if (has_work && is_responsible(ingest, &view))
         start_query(ingest, item);
+    else if (!outcome && (item->is_idle || is_done(&view)))
+        finish(ingest, &view);
     view_deinit(&view);
 }
 
@@ -434,6 +463,46 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
     return true;
 }
 
+// Writes a skip record for each cause that has no record, unless an offline node may have run it.
+static void settle_causes(struct ingest *ingest, const struct item_view *view)
+{
+    const struct job *job = evidence_job(ingest, view);
+    const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
+    struct blackout *blackout = NULL;
+    struct trigger_error error;
+    if (!has_causes(view->item) ||
+        blackout_open(&view->definition, view->zone, &blackout, &error) == DUE_REFUSED)
+        return;
+    for (size_t i = 0; i < view->item->causes.count; i++) {
+        struct retired_cause *cause = &view->item->causes.items[i];
+        if (cause->is_settled ||
+            evidence_judge(ingest->jobs, job, horizon_ms, cause->at_ms) == EVIDENCE_AWAITED)
+            continue;
+        const struct job *current = jobs_find(ingest->jobs, view->job.name);
+        struct ledger_skip skip =
+            dropped_end_outcome(view->item->is_deleted, current && current->spec.is_paused);
+        const char *limit = blackout ? due_limit(blackout->limits, cause->at_ms) : NULL;
+        struct reason reason = {0};
+        if (limit) {
+            skip = (struct ledger_skip){.status = LEDGER_SKIPPED, .reason = limit};
+        } else if (cause->at_ms < horizon_ms) {
+            reason = reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+            skip = (struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed};
+        } else if (cause->is_throttled) {
+            reason = reason_make(REASON_EVENT_THROTTLED,
+                                 view->definition.triggers[cause->key.trigger].throttle_ms);
+            skip = (struct ledger_skip){.status = LEDGER_SKIPPED, .reason = reason.packed};
+        }
+        skip.occurrence = jobs_occurrence(&view->job, &cause->key);
+        skip.root = cause->root;
+        skip.count = 1;
+        skip.at_ms = ingest->self->wall_ms;
+        write_skip(ingest, view, &skip);
+        cause->is_settled = true;
+    }
+    blackout_free(blackout);
+}
+
 static void write_end(struct ingest *ingest, const struct item_view *view, size_t trigger)
 {
     const struct job *job = jobs_find(ingest->jobs, view->job.name);
@@ -457,6 +526,9 @@ static int64_t last_reported_ms(const struct retired_item *item, const struct an
 static void settle(struct ingest *ingest, struct item_view *view, struct answer *answer)
 {
     int64_t end_ms = view->item->until_ms;
+    settle_causes(ingest, view);
+    if (view->item->is_idle)
+        return;
     if (view->item->is_end_unknown)
         view->item->until_ms = last_reported_ms(view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
@@ -471,13 +543,14 @@ static void settle(struct ingest *ingest, struct item_view *view, struct answer 
         return; // the item is checked again after the run has ended or the node is back
     for (size_t i = 0; i < view->item->trigger_count; i++)
         write_end(ingest, view, i);
-    retired_remove(&ingest->retired, view->item);
+    finish(ingest, view);
 }
 
 static bool needs_peers(const struct ingest *ingest, const struct item_view *view,
                         const struct answer *answer)
 {
-    bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer);
+    bool needs =
+        view->item->has_claims || has_causes(view->item) || has_open_claims(ingest, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
     return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unknown);
@@ -496,6 +569,7 @@ void retired_on_reply(struct ingest *ingest, struct answer *answer)
     } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);
+        retired_causes_match(ingest, item, &answer->history, !answer->local);
         use_peers = needs_peers(ingest, &view, answer);
         if (!use_peers && is_responsible(ingest, &view))
             settle(ingest, &view, answer);

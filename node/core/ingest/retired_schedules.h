@@ -16,10 +16,13 @@
 // backup, so it asks its peers once whether it left any claims without an outcome under a schedule that it
 // does not know.
 //
+// Triggers without due times are covered by retired_causes.h.
+//
 // No run of a retired schedule is ever started; the runner would refuse it.
 #ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 #define NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 
+#include "node/core/ingest/retired_causes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
@@ -37,6 +40,7 @@ enum {
     // outcome. It gives a live owner time to record them itself.
     RETIRED_FIRST_MS = 10000,
     RETIRED_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
+    RETIRED_IDLE_MS = 60000,    // recheck interval while only late causes are awaited
     // Extra delay per position in the node ranking before a node records the missing outcomes itself
     RETIRED_NEXT_MS = 60000,
     RETIRED_CHECK_COUNT = 20,  // schedules checked per second
@@ -56,6 +60,9 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool is_end_unknown;         // until_ms is only an upper bound; the real end is unknown here
     bool is_per_node;            // the schedule was per-node
     bool has_claims;             // some of the schedule's claims still have no outcome
+    bool is_collected;           // `causes` has been filled once
+    bool is_idle;                // all work is done, and the item stays only because causes may arrive late
+    struct retired_causes causes;
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];
     // Per trigger: true once a cursor record has shown that all due times up to the schedule's end were
@@ -68,7 +75,7 @@ struct retired_schedules {
     struct retired_item *items; // owned; sorted by job, incarnation and schedule version
     size_t count, capacity;
     size_t next;                 // index of the next item to check
-    struct retired_item queried; // the item being queried
+    struct retired_item queried; // the item being queried; only its key is used
     // Client id under which this module's history query runs, or 0 if no query is in progress
     uint64_t client;
 };

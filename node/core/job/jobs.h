@@ -42,10 +42,15 @@ struct trigger_drops {
     uint32_t rate;
 };
 
+struct trigger_waiting_cause {
+    struct hash cause;
+    int64_t at_ms; // wall time at which it arose
+};
+
 // The causes that had no run yet at the trigger's last scan. Written by triggers/dropped_causes.c.
 struct trigger_waiting {
-    int64_t first_ms, last_ms; // wall times at which they arose
-    uint64_t count;
+    struct trigger_waiting_cause *items; // owned; sorted by cause
+    size_t count, capacity;
 };
 
 struct trigger_fill_in { // written by triggers/interval_fill_in.c

@@ -39,7 +39,12 @@ void rate_scan_init(struct rate_scan *scan, struct schedule *schedule, struct jo
                                .give_up_ms = MAX_OF(give_up_ms, completions_expiring_ms(schedule->sources))};
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (cause_trigger_kind(schedule->sources, job, i) == DEFINITION_AFTER)
-            dropped_clear_waiting(&job->triggers[i]);
+            dropped_take_waiting(&job->triggers[i], &scan->waited[i]);
+}
+
+bool rate_scan_has_waited(const struct rate_scan *scan, const struct attempts_key *key)
+{
+    return dropped_is_listed(&scan->waited[key->trigger], &key->cause);
 }
 
 static bool is_recent(const struct rate_scan *scan, const struct attempts_row *due)
@@ -96,7 +101,7 @@ bool rate_scan_admit(struct rate_scan *scan, const struct attempts_key *key,
     // The trigger's cursor says nothing about a result that was too old to wait when it arrived
     const bool has_waited = item->arrived_ms - ended_ms < scan->schedule->self->wall_ms - scan->give_up_ms;
     if (!may_wait && has_waited && ended_ms <= dropped_until_ms(&scan->job->triggers[key->trigger]))
-        return false; // an earlier scan has given it up
+        return false; // an earlier scan has given it up, or else close_vanished() will
     struct rate_budget *budget = get_budget(scan, key, item);
     if (budget->started < budget->rate)
         return true;
@@ -107,7 +112,7 @@ bool rate_scan_admit(struct rate_scan *scan, const struct attempts_key *key,
     else if (!may_wait)
         *APPEND(scan->drops, scan->drop_count, scan->drop_capacity) = (struct rate_drop){ended_ms, *key};
     else
-        dropped_add_waiting(&scan->job->triggers[key->trigger], ended_ms);
+        dropped_add_waiting(&scan->job->triggers[key->trigger], &key->cause, ended_ms);
     if (may_wait && !scan->waiting_serial)
         scan->waiting_serial = item->serial;
     return false;
@@ -127,6 +132,34 @@ static int by_end(const void *a, const void *b)
     return attempts_key_compare(&left->key, &right->key);
 }
 
+// Writes a record for each run that waited after the previous scan and that this scan has neither started,
+// given up nor left waiting. The drops must be sorted.
+static void close_vanished(struct rate_scan *scan, uint16_t trigger)
+{
+    struct schedule *schedule = scan->schedule;
+    struct job *job = scan->job;
+    for (size_t i = 0; i < scan->waited[trigger].count; i++) {
+        const struct trigger_waiting_cause *waited = &scan->waited[trigger].items[i];
+        const struct rate_drop drop = {waited->at_ms,
+                                       cause_key(schedule->sources, job, trigger, &waited->cause)};
+        if (dropped_is_listed(&job->triggers[trigger].waiting, &waited->cause) ||
+            attempts_find(&job->attempts, &drop.key) || attempts_was_evicted(&job->attempts, &drop.key) ||
+            (scan->drop_count && bsearch(&drop, scan->drops, scan->drop_count, sizeof drop, by_end)))
+            continue;
+        if (waited->at_ms < evidence_cause_horizon_ms(schedule->jobs, job)) { // it may have run elsewhere
+            dropped_add_waiting(&job->triggers[trigger], &waited->cause, waited->at_ms);
+            continue;
+        }
+        const struct definition *definition = jobs_definition(schedule->jobs, job);
+        const struct reason reason =
+            reason_make(REASON_RATE_EXPIRED, definition_rate(definition, &definition->triggers[trigger]));
+        const struct ledger_skip skip = {
+            .count = 1, .status = LEDGER_MISSED, .reason = reason.packed, .root.cause = waited->cause};
+        schedule_write_skip(schedule, job, &drop.key, 0, &skip);
+    }
+    free(scan->waited[trigger].items);
+}
+
 void rate_scan_finish(struct rate_scan *scan)
 {
     struct job *job = scan->job;
@@ -142,6 +175,8 @@ void rate_scan_finish(struct rate_scan *scan)
     for (size_t i = 0; i < scan->drop_count; i++)
         if (!i || by_end(&scan->drops[i - 1], &scan->drops[i])) // several results can complete one join
             dropped_add(scan->schedule, job, scan->drops[i].key.trigger, scan->drops[i].ended_ms);
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        close_vanished(scan, i);
     free(scan->budgets);
     free(scan->drops);
     *scan = (struct rate_scan){0};

@@ -6,14 +6,15 @@
 // A result beyond the rate waits, oldest first. It has no record meanwhile: it stays among the completions,
 // where each scan and each later owner finds it again. Shortly before it would leave the catch-up window or
 // the completions, and after two hours at most, it is given up and counted in a `missed` record
-// (dropped_causes.h).
+// (dropped_causes.h). The owner also lists what waits, so that a result which a burst of others evicts
+// between two scans still gets a record.
 #ifndef NODE_CORE_TRIGGERS_DEPENDENCY_RATE_H
 #define NODE_CORE_TRIGGERS_DEPENDENCY_RATE_H
 
+#include "node/core/job/jobs.h"
 #include "node/ledger/attempts_and_outcomes.h"
 
 struct completions_item;
-struct job;
 struct schedule;
 
 struct rate_scan { // the state of one pass over a job's upstream results
@@ -24,11 +25,14 @@ struct rate_scan { // the state of one pass over a job's upstream results
     size_t budget_count, budget_capacity;
     struct rate_drop *drops; // owned
     size_t drop_count, drop_capacity;
+    struct trigger_waiting waited[LIMIT_TRIGGER_COUNT_MAX]; // owned; what waited after the previous scan
     uint64_t waiting_serial; // serial number of the first result that waits, or 0
 };
 
 // `window_ms` is the job's catch-up window.
 void rate_scan_init(struct rate_scan *scan, struct schedule *schedule, struct job *job, int64_t window_ms);
+// Returns true if the run waited after the previous scan, which shows that it has not started.
+bool rate_scan_has_waited(const struct rate_scan *scan, const struct attempts_key *key);
 // Returns true if the run for `item` may be claimed now; call rate_scan_count() if it is. Otherwise the run
 // waits or is given up. `ended_ms` is the end of the last upstream run that it needs.
 bool rate_scan_admit(struct rate_scan *scan, const struct attempts_key *key,

@@ -91,14 +91,6 @@ static void close_if_late(struct schedule *schedule, struct job *job, const stru
     schedule_close(schedule, job, key, LEDGER_MISSED, reason.packed);
 }
 
-static int64_t last_end_ms(const struct completions_view *view, const struct completions_found *found)
-{
-    int64_t last_ms = 0;
-    for (size_t i = 0; i < found->count; i++)
-        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
-    return last_ms;
-}
-
 // Returns true if the job of `result` has a fitting result with the same key, or is due again within that
 // key's window.
 static bool has_other_run(const struct schedule *schedule, const struct upstream_trigger *of,
@@ -155,8 +147,8 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
     struct schedule *schedule = scan->schedule;
     struct job *job = scan->job;
     // The run for this result may have been evicted from memory, and must not be repeated
-    if (MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <= job->attempts.forgotten_ms)
-        return;
+    const bool is_forgotten =
+        MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <= job->attempts.forgotten_ms;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
         const struct completions_item *item = view->items[newest];
@@ -164,11 +156,14 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
         if (!completions_find(&candidate, view, newest, &found)) {
-            skip_untriggered(schedule, job, &candidate, view, newest);
+            if (!is_forgotten)
+                skip_untriggered(schedule, job, &candidate, view, newest);
             continue;
         }
-        const int64_t ended_ms = last_end_ms(view, &found);
+        const int64_t ended_ms = completions_last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
+        if (is_forgotten && !rate_scan_has_waited(scan, &key))
+            continue;
         // A result that ends after its key is complete adds nothing
         if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
             cause_ran_before_edit(job, &key) || stored_joins_has_run(schedule->sources, job, i, &key.cause))

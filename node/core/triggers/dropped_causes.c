@@ -6,8 +6,12 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
+
+#include <stdlib.h>
+#include <string.h>
 
 int64_t dropped_until_ms(const struct trigger_state *state)
 {
@@ -64,33 +68,61 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
     state->drops.rate = rate;
 }
 
-void dropped_clear_waiting(struct trigger_state *state)
+void dropped_take_waiting(struct trigger_state *state, struct trigger_waiting *ret)
 {
+    *ret = state->waiting;
     state->waiting = (struct trigger_waiting){0};
 }
 
-void dropped_add_waiting(struct trigger_state *state, int64_t at_ms)
+void dropped_clear_waiting(struct trigger_state *state)
+{
+    free(state->waiting.items);
+    state->waiting = (struct trigger_waiting){0};
+}
+
+static int compare_with_cause(const void *element, const void *cause)
+{
+    return memcmp(&((const struct trigger_waiting_cause *)element)->cause, cause, sizeof(struct hash));
+}
+
+bool dropped_is_listed(const struct trigger_waiting *waiting, const struct hash *cause)
+{
+    size_t at;
+    return sorted_find(SORTED(waiting->items, waiting->count, compare_with_cause), cause, &at);
+}
+
+void dropped_add_waiting(struct trigger_state *state, const struct hash *cause, int64_t at_ms)
 {
     struct trigger_waiting *waiting = &state->waiting;
-    waiting->first_ms = waiting->count++ ? MIN_OF(waiting->first_ms, at_ms) : at_ms;
-    waiting->last_ms = MAX_OF(waiting->last_ms, at_ms);
+    size_t at;
+    if (!sorted_find(SORTED(waiting->items, waiting->count, compare_with_cause), cause, &at))
+        *SORTED_INSERT(waiting->items, waiting->count, waiting->capacity, at) =
+            (struct trigger_waiting_cause){*cause, at_ms};
+}
+
+struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
+{
+    if (is_deleted)
+        return (struct ledger_skip){.status = LEDGER_CANCELLED, .reason = REASON_CONST(JOB_DELETED)};
+    return (struct ledger_skip){.status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                .reason = REASON_CONST(TRIGGERS_EDITED)};
 }
 
 void dropped_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted)
 {
-    struct ledger_skip skip = {.status = LEDGER_MISSED, .reason = REASON_CONST(TRIGGERS_EDITED)};
-    if (is_deleted)
-        skip = (struct ledger_skip){.status = LEDGER_CANCELLED, .reason = REASON_CONST(JOB_DELETED)};
-    else if (job->spec.is_paused)
-        skip.status = LEDGER_SKIPPED;
+    struct ledger_skip skip = dropped_end_outcome(is_deleted, job->spec.is_paused);
     for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++) {
         struct trigger_state *state = &job->triggers[i];
+        int64_t first_ms = INT64_MAX, last_ms = 0;
         if (dropped_is_unwritten(state))
             write_range(schedule, job, i);
+        for (size_t k = 0; k < state->waiting.count; k++) {
+            first_ms = MIN_OF(first_ms, state->waiting.items[k].at_ms);
+            last_ms = MAX_OF(last_ms, state->waiting.items[k].at_ms);
+        }
         skip.count = state->waiting.count;
         if (skip.count)
-            write_skip(schedule, job, schedule_key(schedule, job, state, state->waiting.first_ms),
-                       state->waiting.last_ms, &skip);
+            write_skip(schedule, job, schedule_key(schedule, job, state, first_ms), last_ms, &skip);
         dropped_clear_waiting(state);
     }
 }

@@ -28,23 +28,29 @@
 
 // --- matching events to a trigger ---
 
-static bool is_from(const struct schedule *schedule, const struct definition_trigger *trigger,
+static bool is_from(const struct self *self, const struct definition_trigger *trigger,
                     const struct event_set_item *item)
 {
     if (!item->is_from_node)
         return trigger->from != DEFINITION_FROM_NODES;
-    const struct directory_node *node = directory_find(&schedule->self->directory, &item->signer);
+    const struct directory_node *node = directory_find(&self->directory, &item->signer);
     return trigger->from != DEFINITION_FROM_OPERATORS && node &&
            labels_cover(&node->labels, &trigger->where) &&
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
+bool event_trigger_matches(const struct self *self, const struct definition_trigger *trigger,
+                           const struct event_set_item *event)
+{
+    return !event->is_denied && name_glob(trigger->name, event->name) && is_from(self, trigger, event);
 }
 
 static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,
                           const struct event_set_item *item)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
-    return !item->is_denied && item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
-           name_glob(trigger->name, item->name) && is_from(schedule, trigger, item) &&
+    return item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
+           event_trigger_matches(schedule->self, trigger, item) &&
            stamp_wall_ms(item->stamp) >= jobs_labelled_ms(schedule->jobs, job);
 }
 
@@ -205,6 +211,6 @@ void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t tri
         if (decision == EVENT_THROTTLE_STARTS && !is_in_doubt(schedule, job, trigger, found.events[i]))
             is_waiting = !schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
         if (is_waiting)
-            dropped_add_waiting(state, found.items[i].at_ms);
+            dropped_add_waiting(state, &found.events[i]->id.hash, found.items[i].at_ms);
     }
 }

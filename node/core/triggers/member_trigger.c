@@ -20,16 +20,22 @@
 
 enum { LAST_MS = 5000 }; // a change that still waits for the rate limit this close to its expiry is given up
 
+bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
+                             const struct member_events_change *change)
+{
+    const struct directory_node *node = directory_find(&self->directory, &change->member.node);
+    return node && (trigger->changes & change->member.change) &&
+           labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,
                            const struct member_events_change *change)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
-    const struct directory_node *node = directory_find(&schedule->self->directory, &change->member.node);
-    return node && (trigger->changes & change->member.change) &&
+    return triggers_matches_member(schedule->self, trigger, change) &&
            change->at_ms > stamp_wall_ms(job->spec.since) &&
-           schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS &&
-           labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+           schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 
 // Starts one run for each recent member change (sources/member_events.h) that matches the trigger. Changes
@@ -60,7 +66,7 @@ void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t 
         if (recent_count < rate)
             recent_count += schedule_fire(schedule, job, trigger, &change->cause);
         else if (schedule->self->now_ms - change->at_now_ms < MEMBER_EVENTS_NEW_MS - LAST_MS)
-            dropped_add_waiting(state, change->at_ms);
+            dropped_add_waiting(state, &change->cause, change->at_ms);
         else if (change->at_ms > counted_ms)
             dropped_add(schedule, job, trigger, change->at_ms);
     }

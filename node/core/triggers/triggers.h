@@ -24,11 +24,15 @@
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+struct definition_trigger;
 struct frame;
 struct job;
+struct member_events_change;
 struct schedule;
+struct self;
 
 // Finds the boot jobs and starts the file watches. Called once the database is loaded and the runner is
 // ready.
@@ -58,6 +62,10 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame);
 void triggers_on_dropped_files(struct schedule *schedule, const struct frame *frame);
 // Handles the runner's report that watching a trigger's files has failed or recovered.
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
+
+// Returns true if the trigger accepts the kind of change and its node.
+bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
+                             const struct member_events_change *change);
 
 // The scans of member_trigger.c and boot_trigger.c. Called only by triggers.c.
 void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger);

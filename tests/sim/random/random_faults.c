@@ -405,9 +405,12 @@ static bool is_all_up(const struct random_run *world)
 // (retired_schedules.h).
 static bool has_retired_claims(const struct random_run *world)
 {
-    for (size_t i = 0; i < world->sim->node_count; i++)
-        if (world->sim->nodes[i]->core && world->sim->nodes[i]->core->ingest.retired.count)
-            return true;
+    for (size_t i = 0; i < world->sim->node_count; i++) {
+        const struct core *core = world->sim->nodes[i]->core;
+        for (size_t k = 0; core && k < core->ingest.retired.count; k++)
+            if (!core->ingest.retired.items[k].is_idle)
+                return true;
+    }
     return false;
 }
 

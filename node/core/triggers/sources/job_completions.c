@@ -534,6 +534,14 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
+int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < found->count; i++)
+        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
+    return last_ms;
+}
+
 bool completions_has_pending(const struct trigger_sources *sources)
 {
     return sources->completions.processed != sources->completions.serial;

@@ -127,6 +127,8 @@ struct upstream_trigger completions_trigger(const struct trigger_sources *source
 // combined with other results if the trigger waits for several jobs. Returns false if no run is triggered.
 bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
                       struct completions_found *ret);
+// Returns the wall time at which the last of the results that trigger the run ended.
+int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
 
 // Sends the runner the upstream results that triggered this occurrence, with the records needed to verify
 // them. Returns false if the results are unknown.

@@ -106,6 +106,75 @@ static void edit_of_the_triggers_counts_what_waited_for_the_rate(void **state)
     }
 }
 
+static size_t missed_count(struct sim_node *node)
+{
+    size_t missed = 0;
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/b", .run = ""},
+                     count_missed, &missed);
+    return missed;
+}
+
+static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+
+static void emit_go(struct sim_node *node, uint64_t valid_ms)
+{
+    assert_int_equal(sim_client_put(node->sim, node, sim_job_emit(node->sim, "go", valid_ms)), SIM_PUT_ADDED);
+}
+
+// The job follows an upstream job, waits for events, or does so as a per-node job.
+static void edit_without_an_owner_records_each_cause_once(void **state)
+{
+    (void)state;
+    for (size_t variant = 0; variant < 3; variant++) {
+        struct sim *sim = scenario_begin(134, 3, "2026-09-22 10:00:20");
+        struct sim_job b = {.name = "b", .waits = variant ? &ON_GO : &AFTER_A, .node = "n3"};
+        b.spread = variant == 2 ? DEFINITION_SPREAD_ALL : b.spread;
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "a", .waits = &ON_GO, .node = "n1"});
+        scenario_define(sim->nodes[0], &b);
+        sim_run(sim, MINUTES(1));
+        emit_go(sim->nodes[0], HOURS(1));
+        sim_run(sim, MINUTES(1));
+        sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, MINUTES(1));
+        emit_go(sim->nodes[0], HOURS(1));
+        emit_go(sim->nodes[1], variant == 1 ? SECONDS(15) : HOURS(1)); // expires soon after the edit
+        sim_run(sim, SECONDS(10));
+        b.waits = &AFTER_B;
+        scenario_define(sim->nodes[0], &b);
+        sim_run(sim, MINUTES(5));
+        if (variant < 2)
+            assert_int_equal(missed_count(sim->nodes[1]), 2);
+        sim_node_switch_on(sim->nodes[2]);
+        sim_node_kill_network(sim->nodes[0]);
+        sim_run(sim, MINUTES(10));
+        assert_int_equal(scenario_starts(sim, "b"), 1);
+        assert_int_equal(missed_count(sim->nodes[1]), 2);
+        scenario_end(sim);
+    }
+}
+
+static void event_that_reaches_the_owner_after_an_edit_is_recorded(void **state)
+{
+    (void)state;
+    const uint64_t delays_ms[] = {0, MINUTES(20)};
+    for (size_t i = 0; i < COUNT_OF(delays_ms); i++) {
+        struct sim *sim = scenario_begin(135, 3, "2026-09-22 10:00:20");
+        struct sim_job b = {.name = "b", .waits = &ON_GO};
+        scenario_define(sim->nodes[0], &b);
+        sim_run(sim, MINUTES(1));
+        const struct sim_record event = sim_job_emit(sim, "go", HOURS(1));
+        sim_run(sim, 5);
+        b.waits = &AFTER_A;
+        scenario_define(scenario_owner(sim, "b"), &b);
+        sim_run(sim, delays_ms[i]);
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], event), SIM_PUT_ADDED);
+        sim_run(sim, MINUTES(5));
+        assert_int_equal(scenario_starts(sim, "b"), 0);
+        assert_int_equal(missed_count(sim->nodes[1]), 1);
+        scenario_end(sim);
+    }
+}
+
 // Replicas evict the owner's finished runs when it has thousands. Results that wait are older than those
 // runs.
 static void runs_that_wait_for_the_rate_survive_eviction_and_failover(void **state)
@@ -127,7 +196,7 @@ static void runs_that_wait_for_the_rate_survive_eviction_and_failover(void **sta
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i] != owner)
             attempts_evict_oldest(&jobs_find(&sim->nodes[i]->core->jobs, "main/b")->attempts,
-                                  &owner->identity->id, 2);
+                                  &owner->identity->id, 2, 1);
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(10));
     assert_int_equal(scenario_starts(sim, "b"), 4);
@@ -314,6 +383,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
         cmocka_unit_test(runs_that_wait_for_the_rate_survive_restarts),
+        cmocka_unit_test(edit_without_an_owner_records_each_cause_once),
+        cmocka_unit_test(event_that_reaches_the_owner_after_an_edit_is_recorded),
         cmocka_unit_test(runs_that_wait_for_the_rate_survive_eviction_and_failover),
         cmocka_unit_test(edit_of_the_triggers_counts_what_waited_for_the_rate),
         cmocka_unit_test(downstream_job_is_not_repeated_after_restart),

@@ -164,6 +164,70 @@ static void result_whose_run_was_evicted_is_not_repeated(void **state)
     assert_int_equal(count_due(job), 0);
 }
 
+// Returns a job with one run and one result that waits for the rate limit.
+static struct job *job_with_waiting_result(void)
+{
+    struct definition definition = support_definition("report");
+    definition.rate = 1;
+    definition.catch_up_within_ms = 2 * HOUR_MS;
+    struct job *job = job_with(definition, &after_backup);
+    support_core_advance(core, 1000);
+    add_result("main/backup", 1, 0);
+    add_result("main/backup", 2, 0);
+    assert_int_equal(count_due(job), 1);
+    return job;
+}
+
+static void waiting_result_runs_although_later_runs_were_evicted(void **state)
+{
+    (void)state;
+    struct job *job = job_with_waiting_result();
+    support_core_advance(core, HOUR_MS + 1000);
+    job->attempts.forgotten_ms = core->self.wall_ms;
+    dependency_trigger_scan(&core->schedule, job);
+    assert_int_equal(job->pending.count, 2);
+}
+
+static void waiting_result_that_a_burst_evicts_is_missed(void **state)
+{
+    (void)state;
+    static const char *const scrub[] = {"main/scrub"};
+    const struct definition_trigger after_scrub = {.kind = DEFINITION_AFTER, .jobs = scrub, .job_count = 1};
+    struct job *job = job_with_waiting_result();
+    (void)job_with(support_definition("other"), &after_scrub);
+    for (int64_t i = 0; i < COMPLETIONS_COUNT_MAX; i++)
+        add_result("main/scrub", i, 0);
+    dependency_trigger_scan(&core->schedule, job);
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(reason_code(core->ledger.writer.skips[0].reason), REASON_RATE_EXPIRED);
+}
+
+// A replica evicts the owner's finished runs. Those of other triggers say nothing about upstream results.
+static void new_owner_starts_a_waiting_result_after_many_other_runs(void **state)
+{
+    (void)state;
+    struct job *job = job_with(support_definition("report"), &after_backup);
+    const struct node_id owner = {{7}};
+    job->ownership.role = OWNER_STATE_NONE;
+    support_core_advance(core, 1000);
+    add_result("main/backup", 1, 0);
+    support_core_advance(core, 1000);
+    for (uint32_t i = 1; i <= ATTEMPTS_CAUSE_COUNT + 1; i++) {
+        struct ledger_result result = {.occurrence = {.incarnation = 1, .schedule_version = 1, .trigger = 1},
+                                       .attempt = 1,
+                                       .status = LEDGER_OK,
+                                       .reason = "",
+                                       .ended_ms = core->self.wall_ms,
+                                       .count = 1};
+        memcpy(result.occurrence.cause.b, &i, sizeof i);
+        attempts_result(&job->attempts, &result, &owner);
+        attempts_evict_oldest(&job->attempts, &owner, 1, 1);
+    }
+    assert_int_equal(job->attempts.count, 0);
+    job->ownership.role = OWNER_STATE_OWNER;
+    assert_int_equal(count_due(job), 1);
+}
+
 static void only_owner_triggers_and_new_owner_catches_up(void **state)
 {
     (void)state;
@@ -186,6 +250,9 @@ int main(void)
         SUPPORT_CORE_TEST(results_beyond_the_rate_wait_and_expire_in_one_record),
         SUPPORT_CORE_TEST(result_that_expires_without_an_owner_is_missed),
         SUPPORT_CORE_TEST(result_whose_run_was_evicted_is_not_repeated),
+        SUPPORT_CORE_TEST(waiting_result_runs_although_later_runs_were_evicted),
+        SUPPORT_CORE_TEST(waiting_result_that_a_burst_evicts_is_missed),
+        SUPPORT_CORE_TEST(new_owner_starts_a_waiting_result_after_many_other_runs),
         SUPPORT_CORE_TEST(only_owner_triggers_and_new_owner_catches_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
