@@ -1,6 +1,6 @@
 #include "node/ledger/circuit_breaker.h"
 
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
@@ -67,8 +67,7 @@ void breaker_correct(struct breaker *breaker, int64_t until_ms)
 // Returns true if the occurrence's failure is final. An evicted occurrence (`due` is NULL) counts as final.
 static bool has_failed(const struct definition *definition, const struct attempts_row *due)
 {
-    struct retry retry;
-    return !due || (due->status != LEDGER_OK && !retry_find(definition, due, &retry));
+    return !due || (due->status != LEDGER_OK && !run_task_of_attempts(definition, due).is_retrying);
 }
 
 int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,

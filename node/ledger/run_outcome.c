@@ -2,6 +2,7 @@
 
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/retry_backoff.h"
+#include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -42,6 +43,11 @@ struct run_task run_task_of_history(const struct definition *definition, const s
                        retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
                        llabs(now_ms - last->ended_ms) < RETRY_CLAIM_MS;
     return (struct run_task){.status = is_retrying ? LEDGER_OPEN : status, .is_retrying = is_retrying};
+}
+
+enum ledger_status run_status_of_reply(const struct control_run *row)
+{
+    return row->is_retrying ? LEDGER_OPEN : row->status;
 }
 
 bool run_task_has_failed(enum ledger_status status)

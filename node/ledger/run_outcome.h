@@ -12,6 +12,7 @@
 #include "proto/record/ledger_records.h"
 
 struct attempts_row;
+struct control_run;
 struct definition;
 struct history_item;
 
@@ -43,6 +44,9 @@ struct run_task run_task_of_attempts(const struct definition *definition, const 
 // A retry that no node has claimed by wall time `now_ms`, long after it was due, is not expected any more.
 struct run_task run_task_of_history(const struct definition *definition, const struct history_item *row,
                                     int64_t now_ms);
+// Returns the outcome of a row of an agent's reply, or LEDGER_OPEN if it has none yet. The row's own `status`
+// is that of one attempt, which a retry may still overturn.
+enum ledger_status run_status_of_reply(const struct control_run *row);
 // Returns true if a task with this status counts as failed, rather than as ok or as not run.
 bool run_task_has_failed(enum ledger_status status);
 

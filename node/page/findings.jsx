@@ -3,7 +3,7 @@ import { itemsOf } from "./api.js";
 import { useQuery } from "./live.js";
 import { Linked, NodeLink, Relative } from "./components.jsx";
 import { linkTo, linkToRun } from "./route.js";
-import { count, isFailure, number, some } from "./format.js";
+import { count, isFailure, isFinal, number, some } from "./format.js";
 
 const OFFLINE_COUNT_MAX = 3, JOB_COUNT = 5;
 
@@ -14,7 +14,7 @@ export const endOf = (job) => (name, run) => name === "run" && run.job === job &
 function LastFailure({ job }) {
     const fields = "job,run,due,ended,node,outcome,retrying,reason,is_part";
     const { answer } = useQuery("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
-    const run = itemsOf(answer, "run").find(({ outcome, retrying, is_part }) => outcome && !retrying && !is_part);
+    const run = itemsOf(answer, "run").find((row) => isFinal(row) && !row.is_part);
     return run && isFailure(run.outcome) && (
         <div class="quiet">
             <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}

@@ -65,4 +65,7 @@ export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
 
 export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
+// A row's `outcome` is that of one attempt. It is the outcome of the run only if no retry follows.
+export const isFinal = (run) => Boolean(run.outcome) && !run.retrying;
+export const stateOf = (run) => (run.outcome && !isFinal(run) ? "retrying" : outcomeOf(run));
 export const isFailure = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

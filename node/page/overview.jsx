@@ -7,7 +7,7 @@ import { HEALTH_FIELDS, byName, inOrder, isUnhealthy, problemOf } from "./nodes.
 import { LoadState, JobLink, NodeLink, Relative, Section, State, Table } from "./components.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, QueueTable, endMsOf, timeOf } from "./rows.jsx";
-import { SIGNS, clock, count, number, toneOf } from "./format.js";
+import { SIGNS, clock, count, isFinal, number, toneOf } from "./format.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
 
@@ -105,7 +105,7 @@ function lastEnded(runs) {
 // A run on every node has no event of its own, so the end of a task makes the page ask for the runs of that job.
 function RecentRuns() {
     const [streamed, setStreamed] = useState([]), staleJobs = useRef(new Set()).current;
-    const isFinal = (run) => run.outcome && !run.retrying, hasEnded = (run) => isFinal(run) && !run.is_part;
+    const hasEnded = (run) => isFinal(run) && !run.is_part;
     const add = (runs) => setStreamed((old) => lastEnded([...runs, ...old]));
     useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && add([run])), []);
     async function loadStale(signal) {

@@ -5,7 +5,7 @@ import { endOf } from "./findings.jsx";
 import { nowMs, useLoad } from "./live.js";
 import { JobLink, NodeLink, Relative, State, Table } from "./components.jsx";
 import { linkToRun } from "./route.js";
-import { SIGNS, count, duration, outcomeOf, time, toneOf } from "./format.js";
+import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
 export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,retrying,reason,claimed,started,ended,is_part,part_count,duplicate_of";
@@ -21,9 +21,6 @@ const remarkOf = (run) => [
     run.duplicate_of && "duplicate run",
     (run.outcome || run.part_count) && run.reason,
 ].filter(Boolean).join("; ");
-
-// Returns the state of the run as a whole: a failed attempt that another one follows is no failure.
-const stateOf = (run) => (run.outcome && run.retrying ? "retrying" : outcomeOf(run));
 
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
 

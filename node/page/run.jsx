@@ -8,7 +8,7 @@ import { Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
 import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { count, duration, outcomeOf, shortJob, size, time } from "./format.js";
+import { count, duration, outcomeOf, shortJob, size, stateOf, time } from "./format.js";
 
 // Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running)
 // and `duplicates` (all runs of the due time, if there were several).
@@ -92,7 +92,7 @@ function RunDetails({ answer, named }) {
             <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.due_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
-            {!retry && row?.outcome && row.retrying && <p class="note warn">A retry is pending.</p>}
+            {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
             <div class={hasLog ? "columns around" : "columns"}>
                 <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
                     <Facts facts={factsOf(answer, now)} />

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/cli/output/print.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -24,7 +25,8 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
             bool is_idle_rollout = is_latest && (reason_find(row->reason, REASON_ROLLOUT_STOPPED) ||
                                                  reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
             due_ms = MAX_OF(due_ms, row->due_ms);
-            runs.open_count += (!row->is_task && (is_open || row->is_retrying)) || is_idle_rollout;
+            runs.open_count +=
+                (!row->is_task && row->has_run && run_status_of_reply(row) == LEDGER_OPEN) || is_idle_rollout;
             runs.may_be_starting |= is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
                                     reason_code(row->reason) == REASON_CLAIMED;
             if (is_open && row->started_ms && !row->task_count) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -37,7 +38,7 @@ struct last_run last_run_fetch(struct client *client, const char *job, uint64_t 
         const struct control_run *row = &reply.is.run;
         row_count += !row->is_task;
         is_over |= last.count && !row->is_task && row->status == LEDGER_OK;
-        bool has_failed = ledger_status_is(row->status, LEDGER_IS_PROBLEM) && !row->is_retrying;
+        bool has_failed = ledger_status_is(run_status_of_reply(row), LEDGER_IS_PROBLEM);
         if (row->is_task && wants_task && has_failed)
             copy_newest(&last, row);
         wants_task &= row->is_task && !has_failed;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/cli/client/last_run.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -16,11 +17,11 @@ struct failures {
     uint64_t count;     // number of scheduled runs that failed in the examined period
 };
 
-// Returns true if the history row is a command that ran and failed. The summary row of a run with several
-// tasks never counts, because only the tasks execute commands.
+// Returns true if the history row is a command that ran and failed for good. The summary row of a run with
+// several tasks never counts, because only the tasks execute commands.
 static bool is_failure(const struct control_run *row)
 {
-    return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->task_count;
+    return ledger_status_is(run_status_of_reply(row), LEDGER_IS_FAILURE) && !row->task_count;
 }
 
 // Returns the job's newest failed run that should be reported, or NULL. If that run consists of several tasks
@@ -29,7 +30,8 @@ static const struct control_run *find_newest(const struct doctor_context *doctor
                                              const struct job_facts *facts)
 {
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        if (!ledger_status_is(row->status, LEDGER_IS_FAILURE) || !facts_is_of_interest(facts, doctor, row))
+        if (!ledger_status_is(run_status_of_reply(row), LEDGER_IS_FAILURE) ||
+            !facts_is_of_interest(facts, doctor, row))
             continue;
         for (const struct control_run *task = row + 1; task < facts->rows + facts->row_count && task->is_task;
              task++)
@@ -157,10 +159,27 @@ static void add_cancelled(struct doctor_context *doctor, const struct job_facts 
     facts_advise_why(facts, doctor, newest);
 }
 
+// Reports the newest failed attempt that another one follows. It needs no action, because the run may still
+// succeed.
+static void add_retrying(struct doctor_context *doctor, const struct job_facts *facts)
+{
+    for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
+        if (run_status_of_reply(row) == row->status)
+            continue;
+        report_add(&doctor->report, &(struct report_finding){.kind = "retrying", .job = facts->job},
+                   "%s is being retried: attempt %u of the run due %s ended on %s: %s", facts->name,
+                   row->attempt, doctor_time(doctor, row->due_ms).text, row->node,
+                   describe_how(doctor, row).text);
+        advise(doctor, facts, row);
+        return;
+    }
+}
+
 void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts)
 {
     const struct control_run *row = find_newest(doctor, facts);
     add_cancelled(doctor, facts);
+    add_retrying(doctor, facts);
     if (!row)
         return;
     const struct failures failures = count_failures(doctor, facts, row);

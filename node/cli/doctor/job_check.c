@@ -126,7 +126,7 @@ enum urgency { NEEDS_ACTION, BLOCKED_UPSTREAM, HAD_PROBLEM, PAUSED, HEALTHY };
 
 static enum urgency urgency_of(const struct job_facts *facts)
 {
-    if (facts->health == HEALTH_FAILED || not_run_check_is_stuck(facts))
+    if (health_is_bad(facts->health))
         return facts->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
     if (facts->is_paused || facts->problem[0] || facts->blocker || facts->paused_upstream ||
         facts->health == HEALTH_ASLEEP)

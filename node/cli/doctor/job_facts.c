@@ -33,7 +33,6 @@ void facts_init(struct job_facts *facts, struct doctor_context *doctor, const st
         .when = doctor_copy(doctor, view->row->when),
         .is_paused = view->row->paused,
         .health = view->row->health,
-        .retry_ms = view->row->retry_ms,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,
         .is_spread = definition->spread == DEFINITION_SPREAD_ALL || definition->fanout.kind,

@@ -17,7 +17,6 @@ struct job_facts {
     const char *problem;    // encoded reason (proto/reason/reason.h) why the job cannot run, or "" if it can
     const char *when;       // description of the job's schedule
     enum health_state health; // as decided by the agent
-    int64_t retry_ms;         // start time of the next retry, or 0
     bool is_paused;
     bool has_failed;   // true if the job's last run failed and the job is not paused
     bool is_each;      // true if every node schedules and runs the job itself

@@ -5,6 +5,7 @@
 
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/arena_text.h"
@@ -240,4 +241,15 @@ int add_options_print_error(const struct job_file_error *error)
     if (option)
         return print_usage("--%s: %s", option, text);
     return print_usage("%s", text);
+}
+
+int add_options_check_future(const struct preview *preview, const struct definition *definition,
+                             const char *verb)
+{
+    char buffer[PREVIEW_WHY_SIZE], text[ADD_OPTIONS_TEXT_SIZE];
+    const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
+    if (!why)
+        return COMMAND_DONE;
+    add_options_reword(why, text);
+    return print_failure("the job would never be due: %s; nothing was %s", text, verb);
 }

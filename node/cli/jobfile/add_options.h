@@ -9,6 +9,9 @@
 #include "node/cli/command_line_parser.h"
 #include "node/cli/jobfile/job_file_yaml_tree.h"
 
+struct definition;
+struct preview;
+
 // Converts the command-line options to the job-file keys of one job and stores them in `map`. When an
 // existing job is changed, `before` holds its current keys and required options may be omitted; otherwise
 // `before` is NULL. Returns a command_status and prints errors to stderr.
@@ -35,5 +38,8 @@ enum {
 
 // Copies `text`, replacing job-file keys with option names: "`not_before`" becomes "`--not-before`".
 void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE]);
+// Prints an error and fails if the job would never be due. `verb` completes "nothing was ...".
+int add_options_check_future(const struct preview *preview, const struct definition *definition,
+                             const char *verb);
 
 #endif

@@ -7,6 +7,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
@@ -166,7 +167,7 @@ static void find_problem(struct client *client, struct findings *found)
 
 static bool has_failed(const struct control_run *row)
 {
-    return ledger_status_is(row->status, LEDGER_IS_PROBLEM);
+    return ledger_status_is(run_status_of_reply(row), LEDGER_IS_PROBLEM);
 }
 
 // Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the

@@ -5,6 +5,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/reason/reason.h"
 
 enum { SHOWN_ID_SIZE = 4 };
@@ -27,11 +28,19 @@ void task_rows_deinit(struct task_rows *tasks)
     *tasks = (struct task_rows){0};
 }
 
+void task_rows_add_outcome(struct grid *grid, const struct control_run *row)
+{
+    if (run_status_of_reply(row) != row->status)
+        grid_add_colour(grid, "retrying", TERMINAL_YELLOW);
+    else
+        grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+}
+
 static void add_row(struct grid *grid, const struct control_run *row)
 {
     bool has_duration = row->started_ms && row->ended_ms;
     grid_add(grid, row->task_text);
-    grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    task_rows_add_outcome(grid, row);
     grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, row->has_run ? print_format("%u", (unsigned)row->attempt).text : "-");
     grid_add(grid, has_duration ? print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text : "-");

@@ -6,6 +6,8 @@
 #include "node/cli/output/json_output.h"
 #include "proto/local/control_protocol.h"
 
+struct grid;
+
 struct task_rows {            // a zeroed struct is empty
     struct control_run *rows; // owned; their strings are in `texts`
     size_t count, capacity;
@@ -15,6 +17,9 @@ struct task_rows {            // a zeroed struct is empty
 void task_rows_add(struct task_rows *tasks, const struct control_run *row);
 void task_rows_deinit(struct task_rows *tasks);
 
+// Adds a table cell with the outcome of a run or task. A failed attempt that another one follows is
+// "retrying".
+void task_rows_add_outcome(struct grid *grid, const struct control_run *row);
 // Prints the tasks as a table, or nothing if there are none.
 void task_rows_print(const struct task_rows *tasks);
 json_t *task_rows_document(const struct task_rows *tasks);

@@ -16,7 +16,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -73,13 +73,10 @@ static const struct definition_trigger *trigger_of(const struct scan *scan)
 
 static enum alert_delivery delivery_of(const struct scan *scan, const struct attempts_row *due)
 {
-    struct retry retry;
-    if (due->status == LEDGER_OK)
-        return ALERT_DELIVERED;
-    return due->status == LEDGER_OPEN ||
-                   retry_find(jobs_definition(scan->schedule->jobs, scan->job), due, &retry)
-               ? ALERT_IN_FLIGHT
-               : ALERT_UNDELIVERED;
+    const struct run_task task = run_task_of_attempts(jobs_definition(scan->schedule->jobs, scan->job), due);
+    if (task.status == LEDGER_OPEN)
+        return ALERT_IN_FLIGHT;
+    return task.status == LEDGER_OK ? ALERT_DELIVERED : ALERT_UNDELIVERED;
 }
 
 // Collects the alerts that the channel sent recently. This includes those sent before the channel was last

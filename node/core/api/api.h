@@ -13,6 +13,7 @@
 #include "proto/local/control_protocol.h"
 
 struct answer;
+struct answer_line;
 struct directory_node;
 struct due;
 struct event_row;
@@ -200,6 +201,9 @@ void api_window_more(struct api *api, struct answer *answer);
 void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
+// Returns an event-log line about `job` as a reply, which points into `line`.
+struct control_reply api_event_log_reply(const struct api *api, const struct answer_line *line,
+                                         const char *job);
 
 // Searches the history collected in `answer` for the run whose id starts with the prefix that the client
 // gave. Returns the history entry that contains the run, or NULL (api_logs.c).

@@ -396,15 +396,8 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
         const struct answer_line *line = &answer->lines[i];
         if (is_repeated(answer, i) || (line->is_node_wide && !is_involved(api, answer, due, &line->node)))
             continue;
-        struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
-                                      .is.log_entry = {.at_ms = line->at_ms,
-                                                       .stamp = line->stamp,
-                                                       .node = fleet_node_name(api->fleet, &line->node),
-                                                       .what = line->what,
-                                                       .job = answer->job,
-                                                       .kind = event_log_kind(line->what),
-                                                       .is_internal = is_internal(line->what, status),
-                                                       .about = ""}};
+        struct control_reply reply = api_event_log_reply(api, line, answer->job);
+        reply.is.log_entry.is_internal = is_internal(line->what, status);
         answer_reply(api->answers, answer->client, &reply);
     }
 }
@@ -468,7 +461,8 @@ static int64_t newest_ms(const struct api *api, const struct answer *answer, con
 
 // Returns the row whose events are shown. A run on every node has none of its own, so this is the task that
 // the client named, or else the first that failed, or else the first that is not ok.
-static const struct history_item *choose_task(const struct answer *answer, const struct history_item *run)
+static const struct history_item *choose_task(const struct api *api, const struct answer *answer,
+                                              const struct history_item *run)
 {
     if (!run || !run->is_derived)
         return run;
@@ -478,7 +472,7 @@ static const struct history_item *choose_task(const struct answer *answer, const
         return chosen;
     chosen = run + 1;
     for (const struct history_item *task = chosen; task <= run + run->task_count; task++) {
-        if (run_task_has_failed(history_status(task)))
+        if (run_task_has_failed(api_task_of(api, task).status) && !task->is_derived)
             return task;
         if (history_status(chosen) == LEDGER_OK && history_status(task) != LEDGER_OK && !task->is_derived)
             chosen = task;
@@ -500,7 +494,7 @@ void api_why_done(struct api *api, struct answer *answer)
         }
         if (due) {
             const struct ledger_occurrence of =
-                attempts_occurrence(due->job, due->incarnation, &choose_task(answer, due)->key);
+                attempts_occurrence(due->job, due->incarnation, &choose_task(api, answer, due)->key);
             answer->cause = occurrence_id_of(&of).hash;
         }
         if (due && due->count == 1)
@@ -508,7 +502,7 @@ void api_why_done(struct api *api, struct answer *answer)
         query_event_log(api, answer);
         return;
     }
-    const struct history_item *task = choose_task(answer, due);
+    const struct history_item *task = choose_task(api, answer, due);
     if (task && (task->run_count || task->skip != LEDGER_OPEN))
         add_due_lines(api, answer, task);
     reply_why(api, answer, due);

@@ -129,17 +129,23 @@ void api_event_log_row(struct answer *answer, const struct event_log_entry *entr
                              .what = base_copy_text(entry->what)};
 }
 
-static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
+struct control_reply api_event_log_reply(const struct api *api, const struct answer_line *line,
+                                         const char *job)
 {
     const char *about = node_id_is_zero(&line->about) ? "" : fleet_node_name(api->fleet, &line->about);
-    struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG,
+    return (struct control_reply){.kind = CONTROL_REPLY_EVENT_LOG,
                                   .is.log_entry = {.at_ms = line->at_ms,
                                                    .stamp = line->stamp,
                                                    .node = fleet_node_name(api->fleet, &line->node),
                                                    .what = line->what,
-                                                   .job = line->job,
+                                                   .job = job,
                                                    .kind = event_log_kind(line->what),
                                                    .about = about}};
+}
+
+static void reply_line(struct api *api, const struct answer *answer, const struct answer_line *line)
+{
+    struct control_reply reply = api_event_log_reply(api, line, line->job);
     answer_reply(api->answers, answer->client, &reply);
 }
 

@@ -2,7 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
@@ -17,12 +17,6 @@ bool fixed_delay_is_used(const struct job *job)
         if (fixed_delay_is(&job->triggers[i]))
             return true;
     return false;
-}
-
-static bool is_unfinished(const struct definition *definition, const struct attempts_row *due)
-{
-    struct retry retry;
-    return (due->status == LEDGER_OPEN && due->skip == LEDGER_OPEN) || retry_find(definition, due, &retry);
 }
 
 // Returns true if the due time is left open because it may have ended on an offline node (job/evidence.h).
@@ -45,7 +39,7 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
         const struct attempts_row *due = &job->attempts.items[i];
         if (jobs_is_task(job, &due->key.target))
             continue;
-        if (is_unfinished(definition, due) && !is_in_doubt(job, due, horizon_ms))
+        if (run_task_of_attempts(definition, due).status == LEDGER_OPEN && !is_in_doubt(job, due, horizon_ms))
             return false;
         end_ms = MAX_OF(end_ms, due->settled_ms);
     }

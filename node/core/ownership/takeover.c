@@ -16,7 +16,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,9 +34,9 @@ bool takeover_is_running_here(const struct takeovers *takeovers, const struct at
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
                            const struct attempts_row *due)
 {
-    struct retry retry;
-    return due->status == LEDGER_OPEN || takeover_is_running_here(takeovers, due) ||
-           (job->row && retry_find(jobs_definition(takeovers->jobs, job), due, &retry));
+    const struct definition *definition = job->row ? jobs_definition(takeovers->jobs, job) : NULL;
+    return run_task_of_attempts(definition, due).status == LEDGER_OPEN ||
+           takeover_is_running_here(takeovers, due);
 }
 
 size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,

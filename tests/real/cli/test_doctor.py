@@ -164,6 +164,15 @@ class Jobs(Case):
         self.assertNotIn("hopeless was", self.read(one))  # no longer reported as late
         self.wait_for(one, r"^the log of hung .* is not complete yet: the job has been running for", job=["hung"])
 
+    def test_a_pending_retry_is_no_failure(self):
+        one = self.fleet.first_node()
+        self.apply(one, "  flaky: {every: 30d, retry: {times: 1, delay: 1h}, shell: 'exit 3'}\n")
+        one.run("run", "flaky")
+        found = self.wait_for(one, r"^flaky is being retried: attempt 1 .* on one: exit 3")
+        self.assertEqual((found["kind"], found["needs_person"]), ("retrying", False))
+        self.assertNotIn("flaky failed", self.read(one))
+        self.assertNotIn("failed", one.run("status").stdout)
+
     def test_each_wait_is_named(self):
         one, gate = self.fleet.node("one"), self.fleet.path("gate")
         one.init()

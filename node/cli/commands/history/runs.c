@@ -152,10 +152,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
                         : row->trigger == OCCURRENCE_RUN_REQUEST ? " (manual)"
                                                                  : "",
                         row->task_text[0] ? ", " : "", row->task_text);
-    if (row->is_retrying && row->status != LEDGER_OPEN)
-        grid_add_colour(grid, "retrying", TERMINAL_YELLOW);
-    else
-        grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    task_rows_add_outcome(grid, row);
     if (row->task_count)
         grid_add_format(grid, "%u task%s", (unsigned)row->task_count, row->task_count == 1 ? "" : "s");
     else

@@ -15,6 +15,7 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -204,7 +205,7 @@ static struct day fetch_day(struct client *client, bool duplicates)
         const struct control_run *row = &reply.is.run;
         if (row->is_task || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
             continue;
-        day.counts[row->status] += MAX_OF(row->count, (uint64_t)1);
+        day.counts[run_status_of_reply(row)] += MAX_OF(row->count, (uint64_t)1);
         if (++day.row_count == RUN_COUNT_MAX)
             day.since_ms = row->due_ms;
     }

@@ -75,17 +75,6 @@ static void warn_secrets(const struct definition *definition)
                      word);
 }
 
-static int check_future(const struct preview *preview, const struct definition *definition)
-{
-    char buffer[PREVIEW_WHY_SIZE];
-    const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
-    char text[ADD_OPTIONS_TEXT_SIZE];
-    if (!why)
-        return COMMAND_DONE;
-    add_options_reword(why, text);
-    return print_failure("the job would never be due: %s; nothing was added", text);
-}
-
 static void print_next(const struct preview *preview, const char *title)
 {
     bool will_run = false;
@@ -217,7 +206,7 @@ int commands_add(const struct command_line *line)
     RETURN_IF_ERROR(read_job(line, zone.name, &arena, &job));
     if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         return print_failure("%s", error.error.text);
-    RETURN_IF_ERROR(check_future(&preview, &job.definition));
+    RETURN_IF_ERROR(add_options_check_future(&preview, &job.definition, "added"));
     warn_secrets(&job.definition);
     return add_to_fleet(line, &job, &preview, &arena);
 }

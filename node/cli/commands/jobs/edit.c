@@ -198,17 +198,13 @@ static int edit(const struct command_line *line, struct editing *editing)
 static int check_future(const struct definition *definition, const struct definition *before)
 {
     const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
-    char buffer[PREVIEW_WHY_SIZE], text[ADD_OPTIONS_TEXT_SIZE];
     struct preview preview;
     struct preview_error error;
     if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))
         return COMMAND_DONE;
-    const char *why = preview_why_never(&preview, definition, clock_wall_ms(), buffer);
+    const int status = add_options_check_future(&preview, definition, "changed");
     preview_close(&preview);
-    if (!why)
-        return COMMAND_DONE;
-    add_options_reword(why, text);
-    return print_failure("the job would never be due: %s; nothing was changed", text);
+    return status;
 }
 
 static int set(const struct command_line *line, struct editing *editing)

@@ -22,6 +22,7 @@
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
@@ -394,7 +395,7 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
     if (row->task_count)
         return row->ended_ms && !(rolls && (row->status == LEDGER_FAILED ||
                                             reason_code(row->reason) == REASON_ROLLOUT_AWAITS_NODES));
-    return row->ended_ms && !row->is_retrying;
+    return row->ended_ms && run_status_of_reply(row) != LEDGER_OPEN;
 }
 
 // Looks up the job to cancel and checks permission. A deleted job is accepted, because it may still have
