@@ -106,8 +106,8 @@ static void apply_admission(struct directory_node *node, const struct directory_
     node->labels = record->invite->body.invite.labels;
     memcpy(node->salt, body->salt, sizeof node->salt);
     node->weight = body->weight;
-    node->roles = NULL;
-    node->role_count = 0;
+    node->is_worker = record->invite->body.invite.is_worker;
+    node->runner_key = body->runner_key;
     node->serial = 0;
     node->record = record->id;
 }
@@ -119,8 +119,8 @@ static void apply_node_record(struct directory_node *node, const struct director
     node->labels = body->labels;
     memcpy(node->salt, body->salt, sizeof node->salt);
     node->weight = body->weight;
-    node->roles = body->roles;
-    node->role_count = body->role_count;
+    node->is_worker = body->is_worker;
+    node->runner_key = body->runner_key;
     node->serial = body->serial;
     node->record = record->id;
 }

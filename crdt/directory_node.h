@@ -13,8 +13,8 @@ struct directory_node {
     struct labels labels;
     uint8_t salt[16];
     uint32_t weight;
-    const char *const *roles;
-    size_t role_count;
+    bool is_worker; // runs only what is meant for it, and has no say on anything else; otherwise a peer
+    struct public_key runner_key; // X25519; secrets are sealed to it
     // Serial number of the operator-signed node record in effect, or 0 if the node has only the record of its
     // joining (its admission)
     uint64_t serial;

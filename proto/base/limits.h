@@ -27,7 +27,6 @@ enum {
     // Lists inside records.
     LIMIT_ROOT_COUNT_MAX = 8,
     LIMIT_SCOPE_COUNT_MAX = 64,
-    LIMIT_ROLE_COUNT_MAX = 16,
     // Maximum number of nodes that may stay in the fleet when the node that admitted them is expelled
     LIMIT_KEPT_COUNT_MAX = 3500,
     LIMIT_LABEL_COUNT_MAX = 32,

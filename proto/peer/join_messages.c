@@ -8,6 +8,7 @@ int join_request_decode(struct bytes body, struct join_request *ret)
     struct join_request request = {0};
     struct reader reader = reader_of(body);
     reader_copy(&reader, request.node_key.b, sizeof request.node_key.b);
+    reader_copy(&reader, request.runner_key.b, sizeof request.runner_key.b);
     struct bytes name = reader_bytes(&reader, reader_u8(&reader));
     uint8_t is_chosen = reader_u8(&reader);
     reader_copy(&reader, request.by_token.b, sizeof request.by_token.b);
@@ -23,6 +24,7 @@ int join_request_decode(struct bytes body, struct join_request *ret)
 void join_request_encode(const struct join_request *request, struct buffer *out)
 {
     buffer_add(out, request->node_key.b, sizeof request->node_key.b);
+    buffer_add(out, request->runner_key.b, sizeof request->runner_key.b);
     buffer_add_u8(out, (uint8_t)strlen(request->name));
     buffer_add_text(out, request->name);
     buffer_add_u8(out, request->is_chosen);
@@ -36,6 +38,7 @@ static struct buffer signed_bytes(const struct join_request *request, struct byt
     buffer_add(&bytes, "katydid-join-1", sizeof "katydid-join-1");
     buffer_add(&bytes, stream_hash.data, stream_hash.size);
     buffer_add(&bytes, request->node_key.b, sizeof request->node_key.b);
+    buffer_add(&bytes, request->runner_key.b, sizeof request->runner_key.b);
     buffer_add_text(&bytes, request->name);
     buffer_add_u8(&bytes, request->is_chosen);
     return bytes;

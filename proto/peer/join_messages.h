@@ -1,13 +1,14 @@
 // join_messages.h - the join protocol between a new node with an invite token and the inviting node, over a
 // STREAM_JOIN stream.
 //
-//   new node -> inviter   REQUEST   node key 32 | name | chosen 1 | token signature 64 | node signature 64
+//   new node -> inviter   REQUEST   node key 32 | runner key 32 | name | chosen 1 | token signature 64 |
+//                                   node signature 64
 //   inviter -> new node   RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
 //                         ADMITTED  the admission's record id 32; ends the inviter's reply
 //                         REFUSED   an error message for the user
 //   new node -> inviter   KEYS      its keys record (kind 0x12), so that the fleet can reach it immediately;
 //                                   otherwise the node introduces itself over a stream later
-// Both signatures cover "katydid-join-1\0" | stream hash | node key | name | chosen, so they cannot be
+// Both signatures cover "katydid-join-1\0" | stream hash | both keys | name | chosen, so they cannot be
 // replayed on another connection.
 #ifndef PROTO_PEER_JOIN_MESSAGES_H
 #define PROTO_PEER_JOIN_MESSAGES_H
@@ -29,6 +30,7 @@ enum join_type {
 
 struct join_request {
     struct public_key node_key;
+    struct public_key runner_key;
     char name[NAME_SIZE];
     bool is_chosen; // the user chose the name explicitly, so the new node may reuse a dead node's name
     struct signature by_token;

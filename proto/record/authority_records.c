@@ -148,6 +148,7 @@ static const struct codec_field INVITE_FIELDS[] = {
     CODEC_COUNTER(7, struct invite, authority_number),
     CODEC_BYTES(8, struct invite, expels, LIMIT_RECORD_SIZE_MAX),
     CODEC_NUMBER(9, struct invite, made_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_ANY(10, struct invite, is_worker),
 };
 static const struct codec_record INVITE = {AUTHORITY_RECORD(INVITE_FIELDS, struct invite, invite),
                                            .read = invite_check};
@@ -162,6 +163,7 @@ static const struct codec_field ADMISSION_FIELDS[] = {
     CODEC_ID(5, struct admission, salt),
     CODEC_NUMBER(6, struct admission, weight, 0, LIMIT_WEIGHT_MAX),
     CODEC_INSTANT(7, struct admission, at_ms),
+    CODEC_ID(8, struct admission, runner_key),
 };
 static const struct codec_record ADMISSION = {
     AUTHORITY_RECORD(ADMISSION_FIELDS, struct admission, admission)};
@@ -181,8 +183,6 @@ CODEC_FUNCTIONS(node_keys, struct node_keys, KEYS);
 static void node_record_check(struct codec *codec, void *out)
 {
     const struct node_record *record = out;
-    for (size_t i = 0; i < record->role_count; i++)
-        codec_check(codec, name_is_valid(bytes_of_text(record->roles[i])));
     codec_check(codec, record->kept.size % AUTHORITY_KEPT_SIZE == 0);
     codec_check(codec, record->is_expelled || (!record->kept.size && !record->is_purged));
 }
@@ -193,13 +193,14 @@ static const struct codec_field NODE_FIELDS[] = {
     CODEC_LABELS(3, struct node_record, labels),
     CODEC_ID(4, struct node_record, salt),
     CODEC_NUMBER(5, struct node_record, weight, 0, LIMIT_WEIGHT_MAX),
-    CODEC_TEXTS(6, struct node_record, roles, role_count, LIMIT_ROLE_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(6, struct node_record, is_worker),
     CODEC_NUMBER(7, struct node_record, serial, 1, INT64_MAX),
     CODEC_COUNTER(8, struct node_record, authority_number),
     CODEC_ANY(9, struct node_record, is_expelled),
     CODEC_INSTANT(200, struct node_record, at_ms),
     CODEC_BYTES(10, struct node_record, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
     CODEC_ANY(11, struct node_record, is_purged),
+    CODEC_ID(12, struct node_record, runner_key),
 };
 static const struct codec_record NODE = {AUTHORITY_RECORD(NODE_FIELDS, struct node_record, node_record),
                                          .read = node_record_check};

@@ -99,6 +99,7 @@ struct invite { // envelope kind 0x10, signed by an operator
     const char *name_pattern; // allowed node name: a name, a prefix followed by "*", or "*" for any
     uint64_t authority_number;
     struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
+    bool is_worker;      // the invited nodes are workers, not peers
 };
 
 struct admission { // envelope kind 0x11, signed by the inviting node
@@ -109,6 +110,7 @@ struct admission { // envelope kind 0x11, signed by the inviting node
     uint8_t salt[16];
     uint32_t weight; // <= LIMIT_WEIGHT_MAX
     int64_t at_ms;
+    struct public_key runner_key; // X25519; secrets are sealed to it
 };
 
 struct node_keys {                  // envelope kind 0x12, signed by the node
@@ -126,10 +128,10 @@ struct node_record { // envelope kind 0x13, signed by an operator
     struct labels labels;
     uint8_t salt[16];
     uint32_t weight;
-    const char *const *roles;
-    size_t role_count;
-    uint64_t serial; // >= 1
-    int64_t at_ms;   // wall time of signing, which dates the labels that the record adds; 0 if unknown
+    bool is_worker;
+    struct public_key runner_key; // X25519; secrets are sealed to it
+    uint64_t serial;              // >= 1
+    int64_t at_ms; // wall time of signing, which dates the labels that the record adds; 0 if unknown
     uint64_t authority_number;
     bool is_expelled; // the node is expelled from the fleet; no later record can undo this
     bool is_purged;   // the node is expelled, and the run history that it signed is discarded

@@ -173,8 +173,8 @@ struct node_record nodes_record(const struct session *session, const struct dire
     struct node_record record = {.node_key = node->key,
                                  .labels = node->labels,
                                  .weight = node->weight,
-                                 .roles = node->roles,
-                                 .role_count = node->role_count,
+                                 .is_worker = node->is_worker,
+                                 .runner_key = node->runner_key,
                                  .serial = node->serial + 1,
                                  .at_ms = clock_wall_ms(),
                                  .authority_number = session->signer.authority_number};

@@ -41,7 +41,9 @@ static void request(struct join_client *client)
     struct envelope_signer node = agent_keys_signer(client->options.keys);
     struct public_key token_key;
     struct secret_key token_secret;
-    struct join_request request = {.node_key = node.key, .is_chosen = client->options.is_chosen};
+    struct join_request request = {.node_key = node.key,
+                                   .runner_key = client->options.runner_key,
+                                   .is_chosen = client->options.is_chosen};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     envelope_keypair(client->options.token->seed, &token_key, &token_secret);
     memcpy(request.name, client->options.name, strlen(client->options.name) + 1);

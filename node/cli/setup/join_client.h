@@ -28,9 +28,10 @@ enum { JOIN_CLIENT_BYTES_MAX = 48 * 1024 * 1024 };
 struct join_client_options {
     const struct token *token;     // borrowed
     const struct agent_keys *keys; // borrowed
-    const char *name;              // name of the joining node, already validated; borrowed
-    bool is_chosen;                // true if the user chose the name explicitly
-    struct dh_secret one_time;     // random ephemeral key for this connection
+    struct public_key runner_key;
+    const char *name;          // name of the joining node, already validated; borrowed
+    bool is_chosen;            // true if the user chose the name explicitly
+    struct dh_secret one_time; // random ephemeral key for this connection
 };
 
 struct join_client {

@@ -13,6 +13,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/store/store.h"
 #include "node/os/atomic_file_update.h"
+#include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
 
@@ -30,6 +31,19 @@ struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struc
     struct record_id id = envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), out);
     sodium_memzero(&signer, sizeof signer);
     return id;
+}
+
+struct public_key node_setup_generate_runner_key(struct dh_secret *ret_secret)
+{
+    clock_entropy(ret_secret->b, sizeof ret_secret->b);
+    return dh_public_of(ret_secret);
+}
+
+int node_setup_save_runner_key(const struct agent_dir *dir, const struct dh_secret *secret)
+{
+    int error = runner_key_save(dir->runner, secret);
+    return error ? print_failure("%s/runner/" RUNNER_KEY_FILE ": %s", dir->path, strerror(-error))
+                 : COMMAND_DONE;
 }
 
 static struct envelope parse(struct bytes verified)

@@ -5,6 +5,7 @@
 #include "node/core/effect.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/disk/agent_keys.h"
+#include "node/runner/disk/runner_key.h"
 #include "node/runner/trust/verified_records.h"
 
 // Weight of a new node that an operator adds directly. A node's share of the jobs to schedule is proportional
@@ -15,6 +16,11 @@ enum { NODE_SETUP_WEIGHT = 100 };
 // to the record that admitted the node to the fleet. Returns the id of the new record.
 struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
                                       struct buffer *out);
+
+// Generates the runner's key and returns its public half.
+struct public_key node_setup_generate_runner_key(struct dh_secret *ret_secret);
+// Writes the runner's key. On error, prints a message and returns COMMAND_FAILED.
+int node_setup_save_runner_key(const struct agent_dir *dir, const struct dh_secret *secret) WARN_UNUSED;
 
 // The initial contents of the node's store. A zeroed struct is empty.
 struct node_setup_records {

@@ -80,6 +80,7 @@ static bool admit(struct ingest *ingest, const struct directory_record *invite,
     struct admission admission = {.invite = invite->id.hash,
                                   .use = use,
                                   .node_key = request->node_key,
+                                  .runner_key = request->runner_key,
                                   .weight = NEW_NODE_WEIGHT,
                                   .at_ms = ingest->self->wall_ms};
     memcpy(admission.name, request->name, sizeof admission.name);

@@ -166,8 +166,6 @@ static int make_runner(struct agent_dir *dir)
     int r = make_directory(dir, dir->directory, "runner");
     if (r == 0)
         r = open_checked(dir, "runner", MODE_PRIVATE, geteuid(), &dir->runner);
-    if (r == 0)
-        r = make_directory(dir, dir->runner, "secrets");
     return r;
 }
 

@@ -4,7 +4,7 @@
 //       lock    0600  flock held by the runner (or by init and join); contains its pid
 //       control 0600  control socket, owned by the runner; with --group, 0660 and that group
 //       pin     0640  only with --group: a copy of runner/pin for its members
-//       runner/ 0700  runner only: pin authority node floors journal leaving left restart secrets/ ballast
+//       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
 //                     watch-*
 //       net/    0700  network process only: katydid.db keys ballast
 //

@@ -1,8 +1,6 @@
 #include "node/runner/disk/agent_keys.h"
 
-#include <errno.h>
 #include <sodium.h>
-#include <string.h>
 
 #include "node/os/clock.h"
 #include "node/runner/disk/checksummed_file.h"
@@ -56,13 +54,5 @@ int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct age
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
 {
     struct checksummed_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
-    CLEANUP(buffer_deinit) struct buffer payload = {0};
-    int r = checksummed_file_read(&file, &payload);
-    if (r == 0 && payload.size != sizeof *ret_keys)
-        r = -EBADMSG;
-    if (r == 0)
-        memcpy(ret_keys, payload.data, sizeof *ret_keys);
-    if (payload.size)
-        sodium_memzero(payload.data, payload.size);
-    return r;
+    return checksummed_file_read_secret(&file, ret_keys, sizeof *ret_keys);
 }

@@ -72,3 +72,16 @@ int checksummed_file_read(const struct checksummed_file *file, struct buffer *re
     sodium_memzero(content, sizeof content);
     return r;
 }
+
+int checksummed_file_read_secret(const struct checksummed_file *file, void *ret_secret, size_t size)
+{
+    CLEANUP(buffer_deinit) struct buffer payload = {0};
+    int r = checksummed_file_read(file, &payload);
+    if (r == 0 && payload.size != size)
+        r = -EBADMSG;
+    if (r == 0)
+        memcpy(ret_secret, payload.data, size);
+    if (payload.size)
+        sodium_memzero(payload.data, payload.size);
+    return r;
+}

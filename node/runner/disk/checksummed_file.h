@@ -27,5 +27,8 @@ int checksummed_file_write(const struct checksummed_file *file, struct bytes pay
 // Appends the payload to `ret_payload`. Does not check the file's owner; the directory's owner is checked
 // elsewhere.
 int checksummed_file_read(const struct checksummed_file *file, struct buffer *ret_payload) WARN_UNUSED;
+// Reads a payload of exactly `size` bytes, and wipes the temporary copy.
+int checksummed_file_read_secret(const struct checksummed_file *file, void *ret_secret,
+                                 size_t size) WARN_UNUSED;
 
 #endif

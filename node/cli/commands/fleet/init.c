@@ -25,6 +25,7 @@ struct setup {
     char *passphrase;   // NULL if the keys are stored unencrypted
     struct keystore_key root, spare, operator_;
     struct agent_keys node;
+    struct dh_secret runner_key;
     struct fleet_id fleet;
     struct buffer genesis, authority, node_record, node_keys; // signed envelopes
     struct node_setup_records records;                        // all signed records, for the network process
@@ -38,6 +39,7 @@ static void setup_deinit(struct setup *setup)
     keystore_wipe(&setup->spare);
     keystore_wipe(&setup->operator_);
     agent_keys_wipe(&setup->node);
+    sodium_memzero(&setup->runner_key, sizeof setup->runner_key);
     arena_deinit(&setup->arena);
     buffer_deinit(&setup->genesis);
     buffer_deinit(&setup->authority);
@@ -112,6 +114,7 @@ static struct record_id make_node_record(struct setup *setup)
 {
     struct node_record record = {
         .node_key = agent_keys_node_key(&setup->node),
+        .runner_key = node_setup_generate_runner_key(&setup->runner_key),
         .labels = setup->labels,
         .weight = NODE_SETUP_WEIGHT,
         .serial = 1,
@@ -200,6 +203,7 @@ static int make_and_save(const struct command_line *line, struct setup *setup, c
     make_all(setup);
     setup->keys = location_keys(line, &setup->fleet);
     RETURN_IF_ERROR(save_user_keys(setup));
+    RETURN_IF_ERROR(node_setup_save_runner_key(dir, &setup->runner_key));
     RETURN_IF_ERROR(save_node(dir, setup));
     print_created(line, setup, dir->path);
     return COMMAND_DONE;

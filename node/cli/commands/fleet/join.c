@@ -36,6 +36,7 @@ struct joining {
     bool is_chosen; // the name was given with --name
     struct agent_dir dir;
     struct agent_keys keys;
+    struct public_key runner_key;
     struct join_client join_client;
     int socket; // connection to the inviting node, or -1
     struct join_verify new_node;
@@ -145,6 +146,24 @@ static int load_keys(struct joining *joining)
     return error ? print_failure("%s/net/keys: %s", dir->path, strerror(-error)) : COMMAND_DONE;
 }
 
+static int load_runner_key(struct joining *joining)
+{
+    struct dh_secret secret = {0};
+    int status = COMMAND_DONE, error = runner_key_load(joining->dir.runner, &secret);
+    if (error == -ENOENT) {
+        joining->runner_key = node_setup_generate_runner_key(&secret);
+        status = node_setup_save_runner_key(&joining->dir, &secret);
+    } else if (error) {
+        status = print_failure("%s/runner/" RUNNER_KEY_FILE
+                               ": %s; no node is set up there: remove it and try again",
+                               joining->dir.path, strerror(-error));
+    } else {
+        joining->runner_key = dh_public_of(&secret);
+    }
+    sodium_memzero(&secret, sizeof secret);
+    return status;
+}
+
 // ---- the join exchange ----
 
 static void add_failure(struct joining *joining, const struct address *address, const char *what)
@@ -192,6 +211,7 @@ static bool try_address(struct joining *joining, const struct address *address)
 {
     struct join_client_options options = {.token = &joining->token,
                                           .keys = &joining->keys,
+                                          .runner_key = joining->runner_key,
                                           .name = joining->name,
                                           .is_chosen = joining->is_chosen};
     int error = tcp_client_open(address, &joining->socket);
@@ -299,6 +319,7 @@ static void print_joined(const struct command_line *line, const struct joining *
 static int join(const struct command_line *line, struct joining *joining)
 {
     RETURN_IF_ERROR(load_keys(joining));
+    RETURN_IF_ERROR(load_runner_key(joining));
     RETURN_IF_ERROR(contact_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;

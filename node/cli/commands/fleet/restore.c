@@ -31,6 +31,7 @@ struct restoring {
     // The operator key from the backup if the user has none on this machine, else ""
     struct keystore_text key;
     struct agent_keys node;
+    struct dh_secret runner_key;
     struct node_id self;
     char name[NAME_SIZE];
     bool has_expelled;
@@ -196,6 +197,7 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
                : (struct node_record){.weight = NODE_SETUP_WEIGHT,
                                       .authority_number = session->signer.authority_number};
     record.node_key = agent_keys_node_key(&restoring->node);
+    record.runner_key = node_setup_generate_runner_key(&restoring->runner_key);
     record.serial = 1;
     record.labels = own->count ? *own : record.labels;
     memcpy(record.name, restoring->name, sizeof record.name);
@@ -421,7 +423,10 @@ static int create_node(struct restoring *restoring)
 {
     struct agent_dir dir;
     AUTO_FREE char *path = location_dir(restoring->line);
-    int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : save(restoring, &dir);
+    int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why)
+                                              : node_setup_save_runner_key(&dir, &restoring->runner_key);
+    if (status == COMMAND_DONE)
+        status = save(restoring, &dir);
     if (status == COMMAND_DONE)
         print_restored(restoring, path);
     agent_dir_close(&dir);

@@ -81,6 +81,9 @@ static void both_signatures_cover_connection_key_and_name(void **state)
     request.node_key = support_signer(NULL, 3).key;
     assert_false(verifies(&request, a_hash));
     request = a_request();
+    request.runner_key.b[0] ^= 1;
+    assert_false(verifies(&request, a_hash));
+    request = a_request();
     request.by_node.b[9] ^= 1;
     assert_false(verifies(&request, a_hash));
     request = a_request();

@@ -378,14 +378,13 @@ static void node_keys_round_trip(void **state)
 static void node_records_round_trip(void **state)
 {
     struct fixture *fixture = *state;
-    static const char *const roles[] = {"voter", "keeper"};
     struct node_record decoded, record = {.node_key = keys[5],
                                           .name = "nas",
                                           .labels = {labels, COUNT_OF(labels)},
                                           .salt = {7},
                                           .weight = 50,
-                                          .roles = roles,
-                                          .role_count = COUNT_OF(roles),
+                                          .is_worker = true,
+                                          .runner_key = keys[4],
                                           .serial = 3,
                                           .authority_number = 2};
     node_record_encode(&record, &fixture->body);
@@ -394,8 +393,8 @@ static void node_records_round_trip(void **state)
     assert_string_equal(decoded.name, "nas");
     assert_int_equal(decoded.labels.count, COUNT_OF(labels));
     assert_memory_equal(decoded.salt, record.salt, sizeof decoded.salt);
-    assert_int_equal(decoded.role_count, 2);
-    assert_string_equal(decoded.roles[1], "keeper");
+    assert_true(decoded.is_worker);
+    assert_memory_equal(&decoded.runner_key, &keys[4], sizeof keys[4]);
     assert_true(decoded.weight == 50 && decoded.serial == 3 && decoded.authority_number == 2);
     record.serial = 0;
     assert_false(accepts_node_record(&record));
@@ -405,24 +404,14 @@ static void node_records_have_bounds(void **state)
 {
     (void)state;
     struct label many[LIMIT_LABEL_COUNT_MAX + 1] = {0};
-    const char *roles[LIMIT_ROLE_COUNT_MAX + 1];
     for (size_t i = 0; i < COUNT_OF(many); i++) // labels of minimum size
         many[i].key[0] = (char)(i < 26 ? 'A' + i : 'a' + i - 26);
-    for (size_t i = 0; i < COUNT_OF(roles); i++)
-        roles[i] = "r";
     struct node_record record = {.name = "n",
                                  .labels = {many, LIMIT_LABEL_COUNT_MAX},
-                                 .roles = roles,
-                                 .role_count = LIMIT_ROLE_COUNT_MAX,
+
                                  .serial = 1};
     assert_true(accepts_node_record(&record));
     record.labels.count++;
-    assert_false(accepts_node_record(&record));
-    record.labels.count = 1;
-    record.role_count++;
-    assert_false(accepts_node_record(&record));
-    record.role_count = 1;
-    roles[0] = "*";
     assert_false(accepts_node_record(&record));
 }
 

@@ -63,7 +63,6 @@ static void directories_have_restrictive_modes(void **state)
     assert_int_equal(mode_of(world, "."), 0711);
     assert_int_equal(mode_of(world, "runner"), 0700);
     assert_int_equal(mode_of(world, "net"), 0700);
-    assert_int_equal(mode_of(world, "runner/secrets"), 0700);
     assert_int_equal(mode_of(world, "lock"), 0600);
 }
 
