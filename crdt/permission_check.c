@@ -2,17 +2,39 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "proto/record/definition.h"
 
-static bool grant_covers(const struct authority_log_grant *grant, const struct permission_request *request)
+bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request)
 {
-    const struct scope *scope = &grant->scope;
-    if (grant->not_after_ms && request->stamp && stamp_wall_ms(request->stamp) > grant->not_after_ms)
-        return false;
     return scope_has_action(scope, request->action) &&
            (!request->other_action || scope_has_action(scope, request->other_action)) &&
            (!request->namespace_name || scope_has_namespace(scope, request->namespace_name)) &&
            (!request->user || scope_has_user(scope, request->user)) &&
            (!request->labels || scope_has_node(scope, request->labels));
+}
+
+static bool grant_covers(const struct authority_log_grant *grant, const struct permission_request *request)
+{
+    if (grant->not_after_ms && request->stamp && stamp_wall_ms(request->stamp) > grant->not_after_ms)
+        return false;
+    return permission_is_in_scope(&grant->scope, request);
+}
+
+const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer)
+{
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    return operator_ ? &operator_->grants[operator_->grant_count - 1].scope : NULL;
+}
+
+struct permission_request permission_for_definition(const struct definition *definition)
+{
+    return (struct permission_request){.action = SCOPE_DEFINE,
+                                       .namespace_name = definition->namespace_name,
+                                       .user = definition->user,
+                                       .labels = &definition->where,
+                                       .priority = definition_priority(definition),
+                                       .stamp = definition->stamp,
+                                       .authority_number = definition->authority_number};
 }
 
 struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
@@ -35,7 +57,8 @@ enum permission permission_check(const struct authority_log *log, const struct n
     if (!operator_)
         return PERMISSION_UNKNOWN;
     const struct authority_log_grant *then = authority_log_find_grant(operator_, request->authority_number);
-    if (!then || !grant_covers(then, request))
+    // A priority limit that was set later does not stop the job: the run queue lowers its priority.
+    if (!then || !grant_covers(then, request) || !scope_has_priority(&then->scope, request->priority))
         return PERMISSION_OUT_OF_SCOPE;
     if (operator_->is_revoked)
         return permission_is_void(log, signer, request->record) ? PERMISSION_VOID : PERMISSION_REVOKED;

@@ -33,11 +33,17 @@ struct permission_request {
     const char *other_action;    // second required action, or NULL
     const char *namespace_name;  // namespace to check, or NULL to skip the check
     const char *user;            // Unix user to check, or NULL to skip the check
-    const struct labels *labels; // labels of the node being invited or relabelled, or NULL
+    const struct labels *labels; // labels of the node concerned, or a job's label selector; may be NULL
+    uint32_t priority;           // priority of the job being defined, otherwise 0
     uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
     uint64_t authority_number;
 };
 
+struct definition;
+
+// Returns the permissions needed to sign a definition; the result points into it. The job's own selector must
+// include the signer's labels, so that the job stays on those nodes when another operator signs it again.
+struct permission_request permission_for_definition(const struct definition *definition);
 // Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
 // empty) can run anything, so it also needs permission to define jobs as that user.
 struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
@@ -45,6 +51,11 @@ struct permission_request permission_for_run_request(const char *namespace_name,
 
 enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);
+
+// Returns the signer's latest scope, even if the key is revoked, or NULL if the signer is not an operator.
+const struct scope *permission_find_scope(const struct authority_log *log, const struct node_id *signer);
+// Returns true if the scope allows the request, apart from its priority.
+bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request);
 
 // Returns true if the key of the signer (an operator or a node) is revoked and the revocation does not list
 // `record` as still valid.

@@ -27,3 +27,14 @@ bool scope_has_node(const struct scope *scope, const struct labels *labels)
 {
     return labels_cover(labels, &scope->labels);
 }
+
+bool scope_has_priority(const struct scope *scope, uint32_t priority)
+{
+    return !scope->max_priority || priority < scope->max_priority;
+}
+
+bool scope_limits_jobs(const struct scope *scope)
+{
+    return !scope_has_namespace(scope, "*") || !scope_has_user(scope, "*") || scope->labels.count ||
+           scope->slots || scope->max_priority;
+}

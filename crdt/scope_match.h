@@ -19,5 +19,8 @@ bool scope_has_user(const struct scope *scope, const char *user);
 // Returns true if an operator with this scope may use a node that has `labels`, that is, if `labels` include
 // every label that the scope requires.
 bool scope_has_node(const struct scope *scope, const struct labels *labels);
+bool scope_has_priority(const struct scope *scope, uint32_t priority);
+// Returns true if the scope limits the namespaces, users, nodes, slots or priority of the operator's jobs.
+bool scope_limits_jobs(const struct scope *scope);
 
 #endif

@@ -41,6 +41,8 @@ static int read_definition(struct bytes body, struct arena *arena, struct table_
     memcpy(fields->user, definition.user, NAME_SIZE);
     fields->incarnation = definition.incarnation;
     fields->version = definition.version;
+    fields->where = definition.where;
+    fields->priority = definition_priority(&definition);
     fields->stamp = definition.stamp;
     fields->authority_number = definition.authority_number;
     return read_seen(&definition, arena, fields);
@@ -131,6 +133,8 @@ struct permission_request table_record_request(const struct table_record_fields 
         .action = actions[fields->kind],
         .namespace_name = fields->namespace_name,
         .user = fields->kind == TABLE_RECORD_DEFINITION ? fields->user : NULL,
+        .labels = fields->kind == TABLE_RECORD_DEFINITION ? &fields->where : NULL,
+        .priority = fields->priority,
         .stamp = fields->stamp,
         .authority_number = fields->authority_number,
     };

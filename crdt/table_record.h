@@ -48,6 +48,8 @@ struct table_record_fields {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
     char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
+    struct labels where;  // label selector of a definition
+    uint32_t priority;    // priority of a definition
     uint64_t incarnation;
     uint64_t version;
     uint64_t stamp;

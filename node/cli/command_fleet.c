@@ -109,11 +109,14 @@ static const struct command_option KEY[] = {
     {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
      .is_repeatable = true},
     {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",
+     .default_text = "all; without invite if the key has limits", .is_repeatable = true},
+    {"user", "NAME", .help = "grant: allow jobs to run only as this user; needs --namespace",
      .default_text = "all", .is_repeatable = true},
-    {"user", "NAME", .help = "grant: allow jobs to run only as this user", .default_text = "all",
-     .is_repeatable = true},
-    {"label", "K=V", .help = "grant: allow only nodes with this label", .default_text = "all",
-     .is_repeatable = true},
+    {"label", "K=V", .help = "grant: start commands only on nodes with this label; needs --namespace",
+     .default_text = "all", .is_repeatable = true},
+    {"slots", "N", .help = "grant: most slots that the key's jobs may hold on one node",
+     .default_text = "all"},
+    {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
     {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
@@ -186,7 +189,8 @@ static const struct command COMMANDS[] = {
         COMMAND_OPTIONS(KEY),
         .details =
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
-            "root key approves the request with `key grant`, optionally with restricted permissions."),
+            "root key approves the request with `key grant`, optionally with restricted permissions. A key "
+            "may act on every job in its namespaces, whoever signed it."),
     COMMAND("backup", commands_backup, "[FILE]", 0, 1, "write an encrypted backup of the fleet",
             .example = "backup home.katydid --history", COMMAND_OPTIONS(BACKUP),
             .details =

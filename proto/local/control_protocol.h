@@ -379,6 +379,8 @@ struct control_queue_entry { // one entry in a node's run queue
     uint32_t group_limit, group_held;
     // Node whose reply the concurrency group's owner needs before it lets any run of the group start, or ""
     char group_awaited[NAME_SIZE];
+    uint32_t key_slots;    // slot limit of the signer's key if the run is waiting because of it, otherwise 0
+    bool is_slot_reserved; // the run is waiting because the last slot is reserved for keys without limits
 };
 
 struct control_count { // see proto/local/metrics_counters.h

@@ -40,6 +40,7 @@
     ROW(CONCURRENCY_LIMIT, OTHER, \
         "busy: this node already has {count:number} active runs of the job (limit {limit:number})") \
     ROW(TRIGGER_RATE_LIMIT, OTHER, "this trigger started more than {limit:number} runs within an hour") \
+    ROW(KEY_SLOT_LIMIT, OTHER, "its signer's key is limited to {limit:number} slots on this node, and all are in use") \
     ROW(RUN_COUNT_LIMIT, OTHER, "{limit:number} runs are already active on this node") \
     ROW(RESULT_BACKLOG, OTHER, "too many results are waiting to be stored") \
     ROW(START_RATE_LIMIT, OTHER, "more than {limit:number} runs started per second") \

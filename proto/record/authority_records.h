@@ -45,6 +45,8 @@ struct scope {
     size_t action_count;
     const char *const *users;
     size_t user_count;
+    uint32_t slots;        // most slots that the operator's jobs may hold on one node, or 0 for no limit
+    uint32_t max_priority; // 1 + the highest priority of the operator's jobs, or 0 for no limit
 };
 
 enum authority_change {

@@ -361,6 +361,11 @@ bool definition_chooses_nodes(const struct definition *definition)
            definition->prefer[0];
 }
 
+uint32_t definition_priority(const struct definition *definition)
+{
+    return definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT;
+}
+
 const char *definition_channel_name(const char *job)
 {
     return text_after(job, DEFINITION_CHANNELS "/");

@@ -241,6 +241,7 @@ enum {
 
 int definition_decode(struct bytes body, struct arena *arena, struct definition *ret) WARN_UNUSED;
 void definition_encode(const struct definition *definition, struct buffer *out);
+uint32_t definition_priority(const struct definition *definition); // 0 to 100, with the default applied
 
 // Returns a feature that the definition lists in `needs` and that this version of katydid lacks, or NULL.
 // See features.h.

@@ -2,6 +2,7 @@
 
 #include <sodium.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "crdt/permission_check.h"
@@ -133,6 +134,62 @@ int sign_check(const struct signer *signer, const char *action, const char *name
     if (user && !scope_has_user(&grant->scope, user))
         return print_failure("operator %s may not run jobs as user %s", name, user);
     return COMMAND_DONE;
+}
+
+static int compare_labels(const void *a, const void *b)
+{
+    return strcmp(((const struct label *)a)->key, ((const struct label *)b)->key);
+}
+
+// Narrows the selector `where` to the nodes that also have the labels `required`.
+static int require_labels(const char *job, const struct labels *required, struct arena *arena,
+                          struct labels *where)
+{
+    if (labels_cover(where, required))
+        return COMMAND_DONE;
+    arena->ceiling = SIZE_MAX;
+    struct label *items = arena_alloc(arena, where->count + required->count, sizeof *items);
+    size_t count = required->count;
+    memcpy(items, required->items, count * sizeof *items);
+    for (size_t i = 0; i < where->count; i++) {
+        const struct label *own = &where->items[i];
+        size_t at = 0;
+        while (at < count && strcmp(items[at].key, own->key) != 0)
+            at++;
+        if (at == count || name_matches(items[at].value, own->value))
+            items[at] = *own;
+        else if (!name_matches(own->value, items[at].value))
+            return print_failure(
+                "%s selects nodes with %s=%s, but your key is limited to %s=%s; change its `where`", job,
+                own->key, own->value, own->key, items[at].value);
+        count += at == count;
+    }
+    if (count > LIMIT_LABEL_COUNT_MAX)
+        return print_failure(
+            "%s would select by more than %d labels, with those of your key; shorten its `where`", job,
+            LIMIT_LABEL_COUNT_MAX);
+    qsort(items, count, sizeof *items, compare_labels);
+    *where = (struct labels){items, count};
+    return COMMAND_DONE;
+}
+
+int sign_fit_definition(const struct signer *signer, struct definition *definition, struct arena *arena)
+{
+    const struct scope *scope = permission_find_scope(&signer->trust->log, &signer->operator_->id);
+    char full[NAME_JOB_SIZE];
+    name_join_job(definition->namespace_name, definition->name, full);
+    const char *job = name_short_job(full);
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    if (!definition->priority && !scope_has_priority(scope, DEFINITION_PRIORITY_DEFAULT))
+        definition->priority = scope->max_priority;
+    if (!scope_has_priority(scope, definition_priority(definition)))
+        return print_failure("%s has priority %u, but your key allows at most %u; lower its `priority`", job,
+                             definition_priority(definition), scope->max_priority - 1);
+    if (scope->slots && resources_amount(&definition->demand, RESOURCES_SLOTS) > scope->slots)
+        return print_failure(
+            "%s demands more slots than the %u per node that your key allows; lower its `demand`", job,
+            scope->slots);
+    return require_labels(job, &scope->labels, arena, &definition->where);
 }
 
 uint64_t sign_stamp(struct signer *signer)

@@ -35,6 +35,12 @@ void sign_close(struct signer *signer);
 int sign_check(const struct signer *signer, const char *action, const char *namespace_name,
                const char *user) WARN_UNUSED;
 
+// Checks that the operator may define this job, and writes the key's limits into it: the key's labels join
+// the job's selector, and a default priority is lowered to the key's highest. The selector may then point
+// into `arena`.
+int sign_fit_definition(const struct signer *signer, struct definition *definition,
+                        struct arena *arena) WARN_UNUSED;
+
 uint64_t sign_stamp(struct signer *signer);
 
 // Each function stores in the record the number of the newest authority log entry, signs the record and

@@ -198,14 +198,8 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
         return print_failure("the definition of %s cannot be read by this version", job);
     }
     const struct definition *definition = &ret->definition;
-    struct permission_request request = {
-        .record = &record.id.hash,
-        .action = SCOPE_DEFINE,
-        .namespace_name = definition->namespace_name,
-        .user = definition->user,
-        .stamp = definition->stamp,
-        .authority_number = definition->authority_number,
-    };
+    struct permission_request request = permission_for_definition(definition);
+    request.record = &record.id.hash;
     int status = check_permission(trust, &record, definition->name, &request, &ret->permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     ret->signer_id = record.envelope.signer;

@@ -53,10 +53,24 @@ static struct queue_row_sentence describe_group(const struct control_queue_entry
     return sentence;
 }
 
+static struct queue_row_sentence describe_key_limit(const struct control_queue_entry *run, int64_t now_ms)
+{
+    struct queue_row_sentence sentence;
+    const struct print_text why = run->key_slots
+                                      ? print_format("its signer's key is limited to %u slot%s per node",
+                                                     run->key_slots, run->key_slots == 1 ? "" : "s")
+                                      : print_format("the last slot is reserved for keys without limits");
+    snprintf(sentence.text, sizeof sentence.text, "waiting for %s: %s%s",
+             print_duration((int64_t)run->waited_ms).text, why.text, describe_future(run, now_ms).text);
+    return sentence;
+}
+
 struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms)
 {
     if (run->group[0])
         return describe_group(run);
+    if (run->key_slots || run->is_slot_reserved)
+        return describe_key_limit(run, now_ms);
     struct queue_row_sentence sentence;
     bool is_frozen = run->state == CONTROL_FROZEN, is_running = run->state == CONTROL_RUNNING;
     bool is_behind = run->behind[0] && !is_running;
@@ -109,6 +123,8 @@ struct print_text queue_row_behind(const struct control_queue_entry *run)
 {
     if (run->group[0])
         return print_format("group %s", run->group);
+    if (run->key_slots || run->is_slot_reserved)
+        return print_format("key limit");
     if (!run->behind[0] || run->state == CONTROL_RUNNING)
         return (struct print_text){""};
     return print_format("%s (%u)", name_short_job(run->behind), run->behind_priority);

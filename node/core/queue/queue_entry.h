@@ -10,9 +10,16 @@
 #define NODE_CORE_QUEUE_QUEUE_ENTRY_H
 
 #include "crdt/avl_tree.h"
+#include "proto/base/ids.h"
 #include "proto/record/definition_options.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };
+
+struct queue_quota { // the limits of the key that signed a job; zeroed for a key without limits
+    bool is_limited; // the key's runs may not take the node's last slot
+    struct node_id signer;
+    uint32_t slots; // most slots that the key's running and frozen runs may hold, or 0 for no such limit
+};
 
 struct queue_params { // a run's scheduling parameters
     int64_t due_ms;   // due time; negative if before this process started
@@ -20,6 +27,7 @@ struct queue_params { // a run's scheduling parameters
     uint8_t priority; // 0 to 100; higher goes first
     bool is_guess;    // length_ms is a guess because the duration is unknown
     enum definition_preemptible preemptible;
+    struct queue_quota quota; // as of the run's arrival; the lane has the current one
 };
 
 struct queue_key {   // sort key; lower goes first

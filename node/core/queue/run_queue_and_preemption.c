@@ -40,6 +40,53 @@ static struct queue_amounts amounts_of(const struct queue *queue, const struct r
     return amounts;
 }
 
+// --- quotas ---
+
+static void apply_quota(const struct queue *queue, const struct queue_quota *quota,
+                        struct queue_amounts *demand)
+{
+    if (!quota->is_limited)
+        return;
+    int64_t slots = MIN_OF(demand->of[QUEUE_SLOTS], queue->capacity.of[QUEUE_LIMITED_SLOTS]);
+    if (quota->slots)
+        slots = MIN_OF(slots, (int64_t)quota->slots);
+    demand->of[QUEUE_SLOTS] = demand->of[QUEUE_LIMITED_SLOTS] = slots;
+}
+
+static void use_quota(struct queue *queue, const struct queue_lane *lane, int times)
+{
+    for (size_t i = 0; lane->quota.is_limited && i < queue->lane_count; i++)
+        if (node_id_equal(&queue->lanes[i]->quota.signer, &lane->quota.signer))
+            queue->lanes[i]->quota_used += times * lane->demand.of[QUEUE_SLOTS];
+}
+
+// A run may exceed a quota that was lowered after its arrival, but only alone.
+static bool exceeds_quota(const struct queue_lane *lane)
+{
+    return lane->quota.slots && lane->quota_used &&
+           lane->quota_used + lane->demand.of[QUEUE_SLOTS] > lane->quota.slots;
+}
+
+bool queue_awaits_quota(const struct queue_entry *entry)
+{
+    return entry->state == QUEUE_WAITING && exceeds_quota(entry->lane);
+}
+
+bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_entry *entry)
+{
+    const int64_t slots = entry->lane->demand.of[QUEUE_LIMITED_SLOTS];
+    return entry->state == QUEUE_WAITING && slots && slots > queue->free.of[QUEUE_LIMITED_SLOTS] &&
+           queue->capacity.of[QUEUE_SLOTS] > 1;
+}
+
+void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots)
+{
+    for (size_t i = 0; i < queue->lane_count; i++)
+        if (node_id_equal(&queue->lanes[i]->quota.signer, signer))
+            queue->lanes[i]->quota.slots = slots;
+    queue->next_move_ms = 0;
+}
+
 // --- lanes ---
 
 static int compare_keys(const struct queue_key *a, const struct queue_key *b)
@@ -54,20 +101,28 @@ static int compare_entry(const struct tree_node *node, const void *key)
     return compare_keys(&((const struct queue_entry *)(const void *)node)->key, key);
 }
 
-static struct queue_lane *lane_of(struct queue *queue, const struct queue_amounts *demand)
+static struct queue_lane *lane_of(struct queue *queue, const struct queue_amounts *demand,
+                                  const struct queue_quota *quota)
 {
-    for (size_t i = 0; i < queue->lane_count; i++)
+    int64_t quota_used = 0;
+    for (size_t i = 0; i < queue->lane_count; i++) {
+        if (!node_id_equal(&queue->lanes[i]->quota.signer, &quota->signer))
+            continue;
         if (memcmp(&queue->lanes[i]->demand, demand, sizeof *demand) == 0)
             return queue->lanes[i];
+        quota_used = queue->lanes[i]->quota_used;
+    }
     struct queue_lane *lane = base_alloc(1, sizeof *lane);
     lane->demand = *demand;
+    lane->quota = *quota;
+    lane->quota_used = quota_used;
     tree_init(&lane->waiting, compare_entry);
     tree_init(&lane->frozen, compare_entry);
     for (int i = 0; i < QUEUE_KIND_COUNT; i++) {
         if (!demand->of[i])
             continue;
         lane->kind_end = i + 1;
-        if (i != QUEUE_PROCESSES)
+        if (i != QUEUE_PROCESSES && i != QUEUE_LIMITED_SLOTS)
             lane->share += (double)demand->of[i] / (double)queue->capacity.of[i];
     }
     *APPEND(queue->lanes, queue->lane_count, queue->lane_capacity) = lane;
@@ -89,14 +144,25 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
 // equal resource demands), or only the first frozen one in each lane.
 enum among { ALL, HEADS, FROZEN_HEADS };
 
+// Returns true if the limits of their key keep the lane's waiting entries from starting or reserving
+// anything.
+static bool is_barred(const struct queue_lane *lane, const struct queue_amounts *free)
+{
+    return exceeds_quota(lane) ||
+           (lane->demand.of[QUEUE_LIMITED_SLOTS] && free->of[QUEUE_LIMITED_SLOTS] <= 0);
+}
+
 // Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
+// `free` holds the unreserved resources, and is needed only for HEADS.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
-                                      enum among among)
+                                      enum among among, const struct queue_amounts *free)
 {
     struct queue_entry *first = NULL;
     for (size_t i = 0; i < 2 * queue->lane_count; i++) {
         const struct tree *tree = i % 2 ? &queue->lanes[i / 2]->frozen : &queue->lanes[i / 2]->waiting;
         if (!tree->count || (among == FROZEN_HEADS && i % 2 == 0))
+            continue;
+        if (among == HEADS && i % 2 == 0 && is_barred(queue->lanes[i / 2], free))
             continue;
         struct queue_entry *entry =
             last && among == ALL ? tree_find_after(tree, &last->key) : tree_find_first(tree);
@@ -109,7 +175,7 @@ static struct queue_entry *find_after(const struct queue *queue, const struct qu
 
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last)
 {
-    return find_after(queue, last, ALL);
+    return find_after(queue, last, ALL, NULL);
 }
 
 // --- state changes: linking entries and accounting for their resources ---
@@ -133,6 +199,7 @@ static void link_entry(struct queue *queue, struct queue_entry *entry)
         return;
     }
     reserve(&queue->free, entry, HELD, 1);
+    use_quota(queue, entry->lane, 1);
     if (entry->state == QUEUE_FROZEN) {
         tree_add(&entry->lane->frozen, &entry->by_key, &entry->key);
         queue->frozen_count++;
@@ -153,8 +220,10 @@ static void unlink_entry(struct queue *queue, struct queue_entry *entry)
         (void)tree_remove(&queue->gated, &entry->key);
         return;
     }
-    if (entry->state != QUEUE_WAITING)
+    if (entry->state != QUEUE_WAITING) {
         reserve(&queue->free, entry, HELD, -1);
+        use_quota(queue, entry->lane, -1);
+    }
     if (entry->state != QUEUE_RUNNING) {
         bool waits = entry->state == QUEUE_WAITING;
         const void *removed = tree_remove(waits ? &entry->lane->waiting : &entry->lane->frozen, &entry->key);
@@ -218,6 +287,7 @@ void queue_init(struct queue *queue, const struct resources *capacity)
     for (int i = 0; i < named; i++)
         queue->capacity.of[i] = (int64_t)resources_capacity(capacity, queue->names[i]);
     queue->capacity.of[QUEUE_PROCESSES] = LIMIT_RUNNING_COUNT_MAX;
+    queue->capacity.of[QUEUE_LIMITED_SLOTS] = MAX_OF(queue->capacity.of[QUEUE_SLOTS] - 1, 1);
     queue->free = queue->capacity;
 }
 
@@ -299,11 +369,12 @@ size_t queue_count_free(const struct queue *queue, const struct resources *deman
 struct queue_entry *queue_add(struct queue *queue, const struct queue_params *params,
                               const struct resources *demand, uint64_t now_ms)
 {
-    const struct queue_amounts amounts = amounts_of(queue, demand);
+    struct queue_amounts amounts = amounts_of(queue, demand);
+    apply_quota(queue, &params->quota, &amounts);
     struct queue_entry *entry = base_alloc(1, sizeof *entry);
     assert(params->priority <= 100);
     *entry = (struct queue_entry){.key.serial = ++queue->ticket,
-                                  .lane = lane_of(queue, &amounts),
+                                  .lane = lane_of(queue, &amounts, &params->quota),
                                   .params = *params,
                                   .since_ms = now_ms,
                                   .ready_ms = now_ms};
@@ -317,7 +388,7 @@ struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry
 {
     struct queue_entry *entry = base_copy(of, sizeof *of);
     entry->gate = NULL;
-    entry->lane = lane_of(queue, &of->lane->demand);
+    entry->lane = lane_of(queue, &of->lane->demand, &of->lane->quota);
     entry->lane->entry_count++;
     link_entry(queue, entry);
     return entry;
@@ -503,9 +574,11 @@ static enum queue_move move_in_order(struct queue *queue, uint64_t now_ms, struc
     if (!has_slot_left(queue, &free))
         return QUEUE_NONE;
     // Try the first entry of each lane, in queue order. The last iteration tries only a frozen run, because
-    // all entries ahead of that run may be waiting for a resource that it holds.
-    for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
-        if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
+    // all entries ahead of that run may be waiting for a resource that it holds. Entries of keys with limits
+    // are not counted, or they could hide all others; each of them uses up one of QUEUE_LIMITED_SLOTS.
+    for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX;
+         passed += !entry->lane->demand.of[QUEUE_LIMITED_SLOTS]) {
+        if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS, &free)))
             break;
         enum queue_move made = try_entry(queue, entry, now_ms, &free, ret_entry);
         if (made != QUEUE_NONE || !has_slot_left(queue, &free))

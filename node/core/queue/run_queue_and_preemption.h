@@ -9,6 +9,9 @@
 //   demands only the first reserves. Entries that need other resources may pass up to QUEUE_PASS_COUNT_MAX
 //   different demands. An entry waiting for memory or a named resource reserves no slot.
 // - A run that demands zero slots, as an alert does, does not wait behind others.
+// - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
+// count
+//   towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
 // - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a
@@ -16,8 +19,8 @@
 //   of the time that it was frozen, even though that exceeds the slots and cpu. Only one run has an extra
 //   turn at a time, and it keeps its place in the queue.
 //
-// Entries with equal demands share a lane (a sorted tree), so a move costs O(lanes * log n). Report all
-// arrivals and completions of one instant before asking for a move.
+// Entries with equal demands and quotas share a lane (a sorted tree), so a move costs O(lanes * log n).
+// Report all arrivals and completions of one instant before asking for a move.
 #ifndef NODE_CORE_QUEUE_RUN_QUEUE_AND_PREEMPTION_H
 #define NODE_CORE_QUEUE_RUN_QUEUE_AND_PREEMPTION_H
 
@@ -38,6 +41,7 @@ enum queue_kind { // kinds of resources
     // Counts against the runner's process limit; each run uses one. A frozen run keeps this resource and all
     // that follow in this enum.
     QUEUE_PROCESSES,
+    QUEUE_LIMITED_SLOTS, // the slots that keys with limits may use: all but one, unless the node has only one
     // Index of the first named resource, such as memory; the others follow in the order of the node's
     // capacity
     QUEUE_NAMED,
@@ -50,7 +54,9 @@ struct queue_amounts {
 
 struct queue_lane {
     struct queue_amounts demand;
-    int kind_end; // the runs need no resource whose index is kind_end or higher
+    struct queue_quota quota;
+    int64_t quota_used; // slots that the running and frozen runs of the quota's key hold, in all lanes
+    int kind_end;       // the runs need no resource whose index is kind_end or higher
     double share;
     struct tree waiting, frozen; // owned: struct queue_entry, by key
     size_t entry_count;          // number of entries, including running ones
@@ -58,7 +64,7 @@ struct queue_lane {
 
 struct queue {
     struct discipline_choice choice;
-    // Name of each resource kind, or "" for QUEUE_PROCESSES and unused kinds.
+    // Name of each resource kind, or "" for internal and unused kinds.
     char names[QUEUE_KIND_COUNT][RESOURCES_NAME_SIZE];
     // The node's total and unused resources. `free` can be negative if runs that were started before a
     // restart need more than the node has.
@@ -91,6 +97,8 @@ void queue_init(struct queue *queue, const struct resources *capacity);
 void queue_deinit(struct queue *queue); // frees all entries; safe on a zeroed struct
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms);
 void queue_set_processes(struct queue *queue, uint32_t count);
+// Changes the slot limit of a key that has entries in the queue. Runs that have started are not affected.
+void queue_set_quota(struct queue *queue, const struct node_id *signer, uint32_t slots);
 
 // Adds a waiting run and returns its entry, which the queue owns. If the run requests more of a resource than
 // the node has, the request is reduced to that amount.
@@ -112,6 +120,10 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
 // Returns how many runs with this demand could start now without preempting any. This is 0 while any entry is
 // waiting or frozen.
 size_t queue_count_free(const struct queue *queue, const struct resources *demand);
+// These return true if a waiting entry cannot start because of its key's own slot limit, or because keys with
+// limits hold all the slots that they may use.
+bool queue_awaits_quota(const struct queue_entry *entry);
+bool queue_awaits_limited_slots(const struct queue *queue, const struct queue_entry *entry);
 // Iterates over waiting and frozen entries in queue order. Pass NULL first; returns NULL at the end.
 const struct queue_entry *queue_find_after(const struct queue *queue, const struct queue_entry *last);
 // Lists the amounts of the resources that are in use, and returns the number of items.

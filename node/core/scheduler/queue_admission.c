@@ -1,5 +1,7 @@
 #include "node/core/scheduler/queue_admission.h"
 
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/core/groups/held_permits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/run/coalesce_results.h"
@@ -16,16 +18,25 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
 {
     static const struct definition none = {0};
     const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
-    // An alert takes no slot, because it may have to report that all slots are held.
+    const struct scope *scope = permission_find_scope(&schedule->self->authority, &job->spec.signer);
+    struct queue_quota quota = {0};
+    uint32_t priority = definition_priority(definition);
+    if (scope && scope_limits_jobs(scope))
+        quota = (struct queue_quota){.is_limited = true, .signer = job->spec.signer, .slots = scope->slots};
+    if (scope && !scope_has_priority(scope, priority))
+        priority = scope->max_priority - 1;
+    // An alert takes no slot, because it may have to report that all slots are held. That must not be a way
+    // around a key's slot limit.
     static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
-    const bool is_channel = definition_channel_name(job->name) && !definition->demand.count;
+    const bool is_channel = definition_channel_name(job->name) && !definition->demand.count && !quota.slots;
     const struct resources demand = is_channel ? (struct resources){&no_slot, 1} : definition->demand;
     bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
     const struct queue_params params = {
         .due_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
         .length_ms = definition->length_ms ? definition->length_ms : estimate_ms,
-        .priority = (uint8_t)(definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT),
+        .priority = (uint8_t)priority,
+        .quota = quota,
         .is_guess = is_guess,
         .preemptible = is_channel ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
     return queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);

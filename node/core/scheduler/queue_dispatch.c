@@ -1,5 +1,6 @@
 #include "node/core/scheduler/queue_dispatch.h"
 
+#include "crdt/permission_check.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
@@ -38,15 +39,27 @@ static void apply_setting(struct schedule *schedule)
     const struct authority_log *log = &schedule->self->authority;
     struct queue *queue = &schedule->jobs->queue;
     char text[DISCIPLINE_TEXT_SIZE];
-    if (schedule->dispatch.has_own_discipline || schedule->dispatch.entry_count == log->entry_count)
-        return;
-    schedule->dispatch.entry_count = log->entry_count;
     const struct discipline_choice choice = read_setting(log);
     if (choice.discipline == queue->choice.discipline && choice.span_ms == queue->choice.span_ms)
         return;
     queue_set_discipline(queue, &choice, schedule->self->now_ms);
     discipline_print(&choice, text);
     event_log_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
+}
+
+// Applies new entries of the authority log to the queue: the slot limits of keys, and the fleet's discipline.
+static void apply_authority(struct schedule *schedule)
+{
+    const struct authority_log *log = &schedule->self->authority;
+    if (schedule->dispatch.entry_count == log->entry_count)
+        return;
+    schedule->dispatch.entry_count = log->entry_count;
+    for (size_t i = 0; i < log->operator_count; i++) {
+        const struct node_id *signer = &log->operators[i].id;
+        queue_set_quota(&schedule->jobs->queue, signer, permission_find_scope(log, signer)->slots);
+    }
+    if (!schedule->dispatch.has_own_discipline)
+        apply_setting(schedule);
 }
 
 static void start_entry(struct schedule *schedule, struct queue_entry *entry)
@@ -127,7 +140,7 @@ static void predict(struct schedule *schedule)
 
 void dispatch_run(struct schedule *schedule)
 {
-    apply_setting(schedule);
+    apply_authority(schedule);
     if (make_moves(schedule))
         predict(schedule);
     fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));

@@ -116,6 +116,8 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .start_ms = wall_of_ms(schedule->self, item->start_ms),
                            .end_ms = wall_of_ms(schedule->self, item->end_ms),
                            .is_guess = item->is_guess,
+                           .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
+                           .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
     fill_run(schedule, entry, &reply.is.queue_entry);

@@ -269,6 +269,8 @@ static void describe_queue_entry(struct object out, const void *item)
     object_count_if(out, "group_limit", has_group, run->group_limit);
     object_count_if(out, "group_held", has_group, run->group_held);
     object_text_or_null(out, "group_awaited", run->group_awaited);
+    object_count_if(out, "key_slots", run->key_slots > 0, run->key_slots);
+    object_bool(out, "is_slot_reserved", run->is_slot_reserved);
 }
 
 // ---- metrics ----

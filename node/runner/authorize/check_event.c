@@ -123,6 +123,7 @@ static int verify_operator(struct check *check, const struct definition_trigger 
     const struct permission_request request = {.record = &check->event->id,
                                                .action = SCOPE_TRIGGER,
                                                .namespace_name = event->namespace_name,
+                                               .labels = &check->self->labels,
                                                .stamp = event->stamp,
                                                .authority_number = event->authority_number};
     if (trigger->from == DEFINITION_FROM_NODES)

@@ -107,13 +107,8 @@ static int rule_definition(struct check *check)
 static int verify_signer(struct check *check, const struct definition_cache_entry *entry,
                          const struct definition *definition)
 {
-    const struct permission_request request = {.record = &entry->id,
-                                               .action = SCOPE_DEFINE,
-                                               .namespace_name = definition->namespace_name,
-                                               .user = definition->user,
-                                               .labels = &check->self->labels,
-                                               .stamp = definition->stamp,
-                                               .authority_number = definition->authority_number};
+    struct permission_request request = permission_for_definition(definition);
+    request.record = &entry->id;
     return check_permission(check, REASON_NOT_PERMITTED, &entry->signer, &request);
 }
 
@@ -271,6 +266,20 @@ static bool consume_token(const struct check_context *context)
     return true;
 }
 
+// Applies the slot limit of the signer's key. Every run takes at least one slot, so counting runs never
+// denies a start that the run queue allows.
+static int verify_key_slots(struct check *check)
+{
+    const struct processes *processes = check->context->processes;
+    const struct node_id *signer = &check->entry->signer;
+    const uint32_t limit = permission_find_scope(&check->context->verified->authority, signer)->slots;
+    uint32_t count = 0;
+    for (size_t i = 0; limit && i < processes->count; i++)
+        count += processes->items[i]->state != PROCESSES_ENDED &&
+                 node_id_equal(&processes->items[i]->signer, signer);
+    return limit && count >= limit ? check_deny(check, REASON_KEY_SLOT_LIMIT, limit) : 0;
+}
+
 static int rule_capacity(struct check *check)
 {
     const struct processes *processes = check->context->processes;
@@ -285,6 +294,8 @@ static int rule_capacity(struct check *check)
     size_t max = definition_parallel_count(&check->definition) * check_task_count(check);
     if (live >= max)
         return check_deny(check, REASON_CONCURRENCY_LIMIT, live, max);
+    if (verify_key_slots(check))
+        return CHECK_DENIED;
     if (processes->live_count >= LIMIT_RUNNING_COUNT_MAX)
         return check_deny(check, REASON_RUN_COUNT_LIMIT, LIMIT_RUNNING_COUNT_MAX);
     if (processes->count >= LIMIT_OPEN_COUNT_MAX)

@@ -51,7 +51,8 @@ enum processes_cause { // why a run is being stopped
 
 struct processes_run {
     struct run_id id;
-    struct hash job; // hash that identifies the job; used to count the job's runs
+    struct hash job;       // hash that identifies the job; used to count the job's runs
+    struct node_id signer; // operator that signed the run's definition
     enum processes_state state;
     enum processes_cause cause;
     struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once the command runs

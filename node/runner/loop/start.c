@@ -74,6 +74,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
         definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
     struct processes_run run = {.id = check->run,
                                 .job = check->job_hash,
+                                .signer = check->entry->signer,
                                 .reported_ms = now_ms,
                                 .output = -1,
                                 .errors = -1,

@@ -150,12 +150,7 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
         return 0;
     if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
         return refuse(input, "the definition is malformed");
-    const struct permission_request request = {.action = SCOPE_DEFINE,
-                                               .namespace_name = definition.namespace_name,
-                                               .user = definition.user,
-                                               .stamp = definition.stamp,
-                                               .authority_number = definition.authority_number};
-    if (!is_verified && !is_permitted(input, request))
+    if (!is_verified && !is_permitted(input, permission_for_definition(&definition)))
         return 0;
     int outcome = is_verified ? 0 : rollback_define(&verified->rollback, &definition, by);
     if (outcome >= 0)

@@ -98,6 +98,7 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
     WIRE_NUMBER(wire, run->values_file, 4);
+    WIRE_BYTES(wire, run->signer.b);
 }
 
 // ---- writing ----

@@ -49,10 +49,12 @@ static struct definition definition_of(char **words)
                                     .zone = "UTC"};
     const char *slash = strchr(words[1], '/');
     if (!slash)
-        attacker_fail("%s: expected NAMESPACE/NAME", words[1]);
+        attacker_fail("%s: expected NAMESPACE/NAME[,LABEL=VALUE]", words[1]);
     snprintf(definition.namespace_name, sizeof definition.namespace_name, "%.*s", (int)(slash - words[1]),
              words[1]);
-    snprintf(definition.name, sizeof definition.name, "%s", slash + 1);
+    static struct label where;
+    if (sscanf(slash + 1, "%63[^,],%63[^=]=%63s", definition.name, where.key, where.value) == 3)
+        definition.where = (struct labels){&where, 1};
     snprintf(definition.user, sizeof definition.user, "%s", words[2]);
     return definition;
 }

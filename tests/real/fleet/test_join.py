@@ -250,7 +250,7 @@ class Tokens(Joining):
         self.assertEqual(answer.stdout, "")
 
     def test_an_operator_invites_only_within_its_scope(self):
-        berlin = self.one.operator("berlin", "--label", "site=berlin")
+        berlin = self.one.operator("berlin", "--namespace", "*", "--label", "site=berlin", "--action", "invite")
         pauser = self.one.operator("pauser", "--action", "pause")
         for key, options, what in ((berlin, [], "labels"), (berlin, ["--label", "site=munich"], "labels"),
                                    (pauser, [], "`invite`")):

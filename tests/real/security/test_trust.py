@@ -16,6 +16,7 @@ REFUSALS = {
     "other-namespace": "the signer's permissions do not allow this",
     "other-user": "the signer's permissions do not allow this",
     "other-action": "the signer's permissions do not allow this",
+    "other-nodes": "the signer's permissions do not allow this",
     "other-fleet": "unknown signer",
     "unknown-key": "unknown signer",
     "changed-body": "invalid signature",
@@ -33,8 +34,8 @@ class Forged(three_nodes.ThreeNodeCase):
         super().setUp()
         first = self.nodes[0]
         self.run_as = fleet.USER[1] if fleet.USER else os.environ["USER"]
-        for name, *scope in (("web", "--namespace", "web"), ("low", "--user", "nobody"), ("stop", "--action", "pause"),
-                             ("edge", "--label", LABEL)):
+        for name, *scope in (("web", "--namespace", "web"), ("low", "--namespace", "main", "--user", "nobody"),
+                             ("stop", "--action", "pause"), ("edge", "--namespace", "main", "--label", LABEL)):
             first.operator(name, *scope)
         self.fleet.node("other").run("--keys", self.fleet.path("others"), "init", "--name", "other")
         self.number = first.status()["authority_number"]
@@ -54,6 +55,7 @@ class Forged(three_nodes.ThreeNodeCase):
             "other-namespace": self.sign("other-namespace", self.key("web")),
             "other-user": self.sign("other-user", self.key("low")),
             "other-action": self.sign("other-action", self.key("stop")),
+            "other-nodes": self.sign("other-nodes", self.key("edge")),
             "other-fleet": self.sign("other-fleet", foreign),
             "unknown-key": self.sign("unknown-key", foreign, fleet_id=ours),
             "changed-body": self.sign("changed-body", own, other=self.mark.line + "; echo evil"),
@@ -71,7 +73,7 @@ class Forged(three_nodes.ThreeNodeCase):
 
     def sign(self, name, signer, fleet_id="own", other=None):
         """Writes a signed definition whose job appends to the mark file every second. Returns the file's path."""
-        path = self.fleet.path(f"{name}.record")
+        path = self.fleet.path(f"{name.split(',')[0]}.record")
         shell = [self.mark.line] + ([other] if other else [])
         answer = self.run_attacker("sign", path, signer, fleet_id, str(self.number), f"main/{name}", self.run_as, *shell)
         os.chmod(path, 0o644)
@@ -152,7 +154,7 @@ class SubmittedForgeries(Forged):
 class CompromisedNetworkProcess(Forged):
     def test_runner_refuses_forgeries_from_network_process(self):
         honest = self.honest()
-        edge = self.sign("edge", self.key("edge"))
+        edge = self.sign(f"edge,{LABEL}", self.key("edge"))
         files = [*self.forged.values(), edge, honest]
         victim = self.nodes[2]
         victim.stop()
@@ -164,7 +166,7 @@ class CompromisedNetworkProcess(Forged):
             self.assertEqual(output, f"record: refused: {REFUSALS[name]}")
             self.assertEqual(started, "start: not started, no such definition")
         self.assertEqual(lines[-4], "record: accepted")
-        self.assertRegex(lines[-3], "^start: denied by rule 2: ")
+        self.assertRegex(lines[-3], "^start: denied by rule 3: ")
         self.assertEqual(lines[-2:], ["record: accepted", "start: started"])
         victim.start()
         self.check_only("honest")
@@ -179,7 +181,7 @@ class CompromisedNetworkProcess(Forged):
         return lines
 
     def test_label_scope_restricts_job_to_matching_nodes(self):
-        path = self.sign("edge", self.key("edge"))
+        path = self.sign(f"edge,{LABEL}", self.key("edge"))
         for node in self.nodes:
             self.run_attacker("put", node.directory, path)
         fleet.wait_until(lambda: len(self.mark.starts()) >= 4, 30, "the job runs")

@@ -180,7 +180,7 @@ static void expulsion_needs_scope_over_the_node(void **state)
     (void)state;
     static const char *const all[] = {"*"};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
-    struct scope scope = {all, 1, berlin, all, 1, all, 1};
+    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     // The first node is labelled Munich, outside Carol's scope, so her record is stored but has no effect.
     assert_int_equal(submit(sign_expulsion(&carol, FIRST, NULL)), 0);

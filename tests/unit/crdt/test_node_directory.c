@@ -189,7 +189,7 @@ static void invite_needs_an_operator_with_matching_scope(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const actions[] = {"define"};
-    struct scope scope = {all, 1, berlin, all, 1, all, 1};
+    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     struct invite invite = an_invite(FIRST);
     assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_SIGNER_UNKNOWN);
@@ -322,7 +322,7 @@ static void a_scoped_operator_relabels_only_nodes_within_its_labels(void **state
     static const char *const all[] = {"*"};
     static const struct label both_items[] = {{"site", "berlin"}, {"role", "gateway"}};
     struct labels both = {both_items, 2};
-    struct scope scope = {all, 1, berlin, all, 1, all, 1};
+    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     // First the new labels are outside Carol's scope; then the old ones are, as she moves a Munich node to

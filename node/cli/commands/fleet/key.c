@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
@@ -17,27 +18,76 @@
 
 enum { KEY_ID_SIZE_MIN = 4 }; // shortest id prefix that selects an operator
 
-static void add_words(struct buffer *out, const char *title, const char *const *words, size_t count)
+static void add_list(struct buffer *out, const char *title, const char *const *words, size_t count)
 {
-    if (count == 1 && strcmp(words[0], "*") == 0)
-        return;
     buffer_add_text(out, title);
     for (size_t i = 0; i < count; i++)
-        buffer_add_format(out, " %s", words[i]);
-    buffer_add_text(out, count ? "; " : " none; ");
+        buffer_add_format(out, "%s %s", i == 0 ? "" : i + 1 < count ? "," : " or", words[i]);
+    if (!count)
+        buffer_add_text(out, " (none)");
 }
 
-static void describe_scope(const struct scope *scope, struct buffer *out)
+static void add_labels(struct buffer *out, const struct labels *labels)
 {
-    add_words(out, "namespaces", scope->namespaces, scope->namespace_count);
-    add_words(out, "actions", scope->actions, scope->action_count);
-    add_words(out, "users", scope->users, scope->user_count);
-    for (size_t i = 0; i < scope->labels.count; i++)
-        buffer_add_format(out, "nodes %s=%s; ", scope->labels.items[i].key, scope->labels.items[i].value);
-    if (out->size == 0)
-        buffer_add_text(out, "everything; ");
-    out->size -= 2;
-    buffer_add_u8(out, 0);
+    for (size_t i = 0; i < labels->count; i++)
+        buffer_add_format(out, " %s %s=%s", i ? "and" : "with", labels->items[i].key, labels->items[i].value);
+}
+
+// Describes what the key may do to jobs, or adds nothing if it has no action for jobs.
+static void describe_jobs(const struct scope *scope, struct buffer *out)
+{
+    static const struct {
+        const char *action, *verb;
+    } VERBS[] = {{SCOPE_DEFINE, "define"},
+                 {SCOPE_DEFINE, "delete"},
+                 {SCOPE_PAUSE, "pause"},
+                 {SCOPE_TRIGGER, "run"},
+                 {SCOPE_TRIGGER, "cancel"}};
+    const char *verbs[COUNT_OF(VERBS)];
+    size_t count = 0;
+    for (size_t i = 0; i < COUNT_OF(VERBS); i++)
+        if (scope_has_action(scope, VERBS[i].action))
+            verbs[count++] = VERBS[i].verb;
+    if (!count)
+        return;
+    add_list(out, "", verbs, count);
+    if (scope_has_namespace(scope, "*"))
+        buffer_add_text(out, " any job");
+    else
+        add_list(out, " any job in namespace", scope->namespaces, scope->namespace_count);
+    if (scope_has_action(scope, SCOPE_DEFINE) || scope_has_action(scope, SCOPE_TRIGGER)) {
+        buffer_add_text(out,
+                        scope->labels.count ? "; start commands on nodes" : "; start commands on any node");
+        add_labels(out, &scope->labels);
+    }
+    if (!scope_has_action(scope, SCOPE_DEFINE))
+        return;
+    if (scope_has_user(scope, "*"))
+        buffer_add_text(out, "; define them for any user, including root");
+    else
+        add_list(out, "; define them for user", scope->users, scope->user_count);
+    if (scope->slots)
+        buffer_add_format(out, "; use %u slot%s per node", scope->slots, scope->slots == 1 ? "" : "s");
+    if (scope->max_priority)
+        buffer_add_format(out, "; use priorities up to %u", scope->max_priority - 1);
+}
+
+char *key_describe_scope(const struct scope *scope)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    const bool may_invite = scope_has_action(scope, SCOPE_INVITE);
+    if (!scope_limits_jobs(scope) && scope_has_action(scope, "*"))
+        return base_copy_text("do everything with jobs and nodes");
+    describe_jobs(scope, &text);
+    if (may_invite) {
+        buffer_add_format(&text, "%s %s nodes", text.size ? ";" : "",
+                          scope_limits_jobs(scope) ? "invite" : "invite and manage");
+        add_labels(&text, &scope->labels);
+    }
+    if (!text.size)
+        return base_copy_text("do nothing");
+    buffer_add_u8(&text, 0);
+    return base_copy_text((const char *)text.data + 1); // without the leading space
 }
 
 enum key_state { KEY_VALID, KEY_REVOKED, KEY_POSTDATED, KEY_EXPIRED };
@@ -66,6 +116,11 @@ static json_t *operator_document(const struct authority_log_operator *operator_)
     json_object_set_new(object, "actions", document_texts(grant->scope.actions, grant->scope.action_count));
     json_object_set_new(object, "users", document_texts(grant->scope.users, grant->scope.user_count));
     json_object_set_new(object, "labels", document_labels(&grant->scope.labels));
+    json_object_set_new(object, "slots",
+                        grant->scope.slots ? document_number(grant->scope.slots) : json_null());
+    json_object_set_new(object, "max_priority",
+                        grant->scope.max_priority ? document_number(grant->scope.max_priority - 1)
+                                                  : json_null());
     json_object_set_new(object, "expires", document_time(grant->not_after_ms));
     json_object_set_new(object, "state", json_string(STATE_NAMES[state_of(operator_)]));
     return object;
@@ -75,14 +130,13 @@ static void add_operator(struct grid *grid, const struct zone_file *zone,
                          const struct authority_log_operator *operator_)
 {
     const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
-    CLEANUP(buffer_deinit) struct buffer scope = {0};
-    describe_scope(&grant->scope, &scope);
+    AUTO_FREE char *scope = key_describe_scope(&grant->scope);
     grid_add(grid, operator_->name);
     grid_add(grid, print_hex(&operator_->id, 4).text);
     enum key_state state = state_of(operator_);
     grid_add_colour(grid, STATE_NAMES[state], state == KEY_VALID ? TERMINAL_GREEN : TERMINAL_RED);
     grid_add(grid, local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms()).text);
-    grid_add(grid, state == KEY_VALID ? (const char *)scope.data : "nothing");
+    grid_add(grid, state == KEY_VALID ? scope : "do nothing");
 }
 
 static int list(const struct command_line *line)

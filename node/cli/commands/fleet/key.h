@@ -36,4 +36,7 @@ void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed s
 // record to `out`.
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
 
+// Returns what a key with this scope may do, as words that follow "may". The caller frees the text.
+char *key_describe_scope(const struct scope *scope);
+
 #endif

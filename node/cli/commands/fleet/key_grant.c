@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands/fleet/key.h"
@@ -248,6 +249,43 @@ static int read_expires(const struct command_line *line, int64_t *ret_ms)
     return COMMAND_DONE;
 }
 
+static int read_queue_limits(const struct command_line *line, struct scope *scope)
+{
+    const char *slots = command_line_find(line, "slots"), *text = command_line_find(line, "max-priority");
+    uint32_t priority = 0;
+    if (text && strcmp(text, "0") != 0 && !command_line_parse_count(text, 100, &priority))
+        return print_usage("--max-priority %.40s: expected a number from 0 to 100", text);
+    if (text)
+        scope->max_priority = priority < 100 ? priority + 1 : 0;
+    if (!slots || strcmp(slots, "all") != 0)
+        return option_count(line, "slots", LIMIT_RUNNING_COUNT_MAX, &scope->slots);
+    scope->slots = 0;
+    return COMMAND_DONE;
+}
+
+// Keeps a grant from allowing more than its options suggest. --label and --user limit only the key's own
+// commands, and `invite` concerns nodes, which belong to no namespace.
+static int apply_limit_rules(const struct command_line *line, struct scope *scope)
+{
+    static const char *const JOB_ACTIONS[] = {SCOPE_DEFINE, SCOPE_PAUSE, SCOPE_TRIGGER};
+    const bool has_label = command_line_has(line, "label"),
+               has_namespace = command_line_has(line, "namespace");
+    const bool has_user = command_line_has(line, "user") && !scope_has_user(scope, "*");
+    if ((has_label || has_user) && !has_namespace && scope_has_namespace(scope, "*"))
+        return print_usage("--%s needs --namespace: a key can change, pause and delete every job in its "
+                           "namespaces, whatever its nodes and user; add --namespace NAME, or --namespace "
+                           "'*' to allow that for all jobs",
+                           has_label ? "label" : "user");
+    const bool has_limit = has_label || has_user || has_namespace || command_line_has(line, "slots") ||
+                           command_line_has(line, "max-priority");
+    if (has_limit && scope_limits_jobs(scope) && !command_line_has(line, "action") &&
+        scope_has_action(scope, "*")) {
+        scope->actions = JOB_ACTIONS;
+        scope->action_count = COUNT_OF(JOB_ACTIONS);
+    }
+    return COMMAND_DONE;
+}
+
 static int read_scope(const struct command_line *line, struct granting *granting)
 {
     struct scope *scope = &granting->entry.operator_.scope;
@@ -264,9 +302,12 @@ static int read_scope(const struct command_line *line, struct granting *granting
     RETURN_IF_ERROR(read_words(line, "action", &granting->arena, &actions));
     RETURN_IF_ERROR(check_actions(&actions));
     RETURN_IF_ERROR(read_words(line, "user", &granting->arena, &users));
-    *scope = (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,
-                            actions.count,    users.items,      users.count};
+    *scope =
+        (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,      actions.count,
+                       users.items,      users.count,      scope->slots,  scope->max_priority};
     RETURN_IF_ERROR(option_labels(line, &granting->arena, &scope->labels));
+    RETURN_IF_ERROR(read_queue_limits(line, scope));
+    RETURN_IF_ERROR(apply_limit_rules(line, scope));
     return read_expires(line, &granting->entry.operator_.not_after_ms);
 }
 
@@ -284,12 +325,13 @@ static void print_granted(const struct command_line *line, const struct granting
         return;
     }
     if (granting->before)
-        print_line("changed the permissions of operator %s (%.8s); `katydid key list` shows them", name,
-                   hex.text);
+        print_line("changed the permissions of operator %s (%.8s)", name, hex.text);
     else
         print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Ask them for the id that "
                    "`key request` showed: it must be %.8s",
                    name, hex.text, hex.text);
+    AUTO_FREE char *scope = key_describe_scope(&granting->entry.operator_.scope);
+    print_line("%s may %s", name, scope);
     if (end_ms)
         print_line("the key expires %s; jobs signed only by %s will then stop running, unless another "
                    "operator adopts them with `katydid key revoke %s --adopt`",

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "crdt/scope_match.h"
+#include "crdt/permission_check.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands/fleet/key.h"
@@ -96,7 +96,8 @@ struct revoking {
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
     bool adopts;
-    json_t *jobs; // names of the jobs whose current definition this key signed
+    json_t *jobs;        // names of the jobs whose current definition this key signed
+    json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
     struct revocation revocation;
 };
 
@@ -154,7 +155,8 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     struct signer *signer = &revoking->session.signer;
     struct definition definition = view->signed_.definition;
     struct job_change_base base;
-    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user));
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    RETURN_IF_ERROR(sign_fit_definition(signer, &definition, &arena));
     job_view_base(&revoking->session.trust, view, &base);
     job_change_set_next(&definition, &base, sign_stamp(signer));
     definition.replaced_count = 0; // nothing more may start under the revoked key's versions
@@ -167,8 +169,13 @@ static int visit_job(void *context, const struct job_view *view)
     struct revoking *revoking = context;
     if (!node_id_equal(&view->signed_.signer_id, &revoking->id))
         return COMMAND_DONE;
-    json_array_append_new(revoking->jobs, document_text(name_short_job(view->job)));
-    return revoking->adopts ? adopt(revoking, view) : COMMAND_DONE;
+    // A job that reduced permissions had stopped must not run again merely because its author leaves.
+    const struct permission_request request = permission_for_definition(&view->signed_.definition);
+    const struct scope *scope = permission_find_scope(&revoking->session.trust.log, &revoking->id);
+    const bool is_left = revoking->adopts && !permission_is_in_scope(scope, &request);
+    json_array_append_new(is_left ? revoking->not_adopted : revoking->jobs,
+                          document_text(name_short_job(view->job)));
+    return revoking->adopts && !is_left ? adopt(revoking, view) : COMMAND_DONE;
 }
 
 // Lists the jobs signed by the key that is being revoked and, with --adopt, re-signs them with the caller's
@@ -211,8 +218,9 @@ static void print_revoked(const struct command_line *line, const struct revoking
     json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O}", "name", revoking->name, "id", id.text, "jobs",
-                                 revoking->jobs, "adopted", revoking->adopts, "machines", nodes));
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O}", "name", revoking->name, "id", id.text,
+                                 "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
+                                 revoking->not_adopted, "machines", nodes));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
@@ -225,6 +233,8 @@ static void print_revoked(const struct command_line *line, const struct revoking
         print_line("          review each job with `katydid show JOB`; `katydid key revoke %.8s --adopt` "
                    "re-signs them all with your key, so they run again",
                    id.text);
+    print_names("skipped", revoking->not_adopted,
+                ": already stopped by the key's reduced permissions; `katydid edit JOB` signs one again");
     print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
@@ -255,9 +265,11 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {.jobs = json_array(), .revocation.nodes = json_array()};
+    struct revoking revoking = {
+        .jobs = json_array(), .not_adopted = json_array(), .revocation.nodes = json_array()};
     int status = revoke(line, &revoking);
     json_decref(revoking.jobs);
+    json_decref(revoking.not_adopted);
     json_decref(revoking.revocation.nodes);
     free(revoking.revocation.keep);
     key_root_close(&revoking.root);

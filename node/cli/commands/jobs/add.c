@@ -127,6 +127,9 @@ static void print_added(const struct command_line *line, const struct job_schema
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
         print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);
+    for (size_t i = 0; !command_line_has(line, "where") && i < definition->where.count; i++)
+        print_line("where %s=%s (your key is limited to such nodes)", definition->where.items[i].key,
+                   definition->where.items[i].value);
     if (fanout[0])
         print_line("runs  %s", fanout);
     print_joins(definition);
@@ -178,7 +181,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     const struct definition *definition = &job->definition;
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(session_open_signing(line, &session));
-    RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job->definition, arena));
     RETURN_IF_ERROR(session_find_job(&session, name));
     if (session.view.row)
         return print_failure(

@@ -151,17 +151,18 @@ static int plan_job(void *context, const struct job_view *view)
     RETURN_IF_ERROR(check_replaced(plan, view));
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
-    bool is_same = base && !(plan->replaces && view->row->conflict_count) &&
-                   view->signed_.permission == PERMISSION_GRANTED &&
-                   job_change_is_signed(definition, base, view->signed_.body);
+    const bool may_stay = base && !(plan->replaces && view->row->conflict_count) &&
+                          view->signed_.permission == PERMISSION_GRANTED;
+    bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
+    if (!is_same) { // the job may differ only by the limits that this key writes into it
+        RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
+        is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
+    }
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
-    if (is_same)
-        return COMMAND_DONE;
-    RETURN_IF_ERROR(
-        sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
-    draft_step(&plan->session, step, view);
+    if (!is_same)
+        draft_step(&plan->session, step, view);
     return COMMAND_DONE;
 }
 

@@ -140,7 +140,9 @@ static void warn_preflight(struct editing *editing, const struct definition *def
 static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
-    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    RETURN_IF_ERROR(sign_fit_definition(signer, definition, &editing->set.arena));
+    if (is_unchanged(editing, definition))
+        return COMMAND_DONE;
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));

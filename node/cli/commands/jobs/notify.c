@@ -249,21 +249,23 @@ static int test(const struct command_line *line)
 // sent.
 static int put_channel(struct session *session, struct job_schema_job *job)
 {
+    CLEANUP(arena_deinit) struct arena arena = {0};
     struct job_change_base base;
     char name[NAME_JOB_SIZE];
     const struct job_view *view = &session->view;
     memcpy(name, view->job, sizeof name);
     if (view->row && !channel_is(&view->signed_.definition))
         return print_failure("job %s exists and is not a channel; choose another name", name);
-    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user));
+    struct definition definition = job->definition;
+    RETURN_IF_ERROR(sign_fit_definition(&session->signer, &definition, &arena));
     if (view->row) {
         job_view_base(&session->trust, view, &base);
         job_change_keep_anchors(job, base.definition);
-        job_change_set_next(&job->definition, &base, sign_stamp(&session->signer));
+        job_change_set_next(&definition, &base, sign_stamp(&session->signer));
     } else {
-        job_change_set_first(&job->definition, view->dead_incarnation + 1, sign_stamp(&session->signer));
+        job_change_set_first(&definition, view->dead_incarnation + 1, sign_stamp(&session->signer));
     }
-    sign_definition(&session->signer, &job->definition, session_add(session));
+    sign_definition(&session->signer, &definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     return session_find_job(session, name);
 }

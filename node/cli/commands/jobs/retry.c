@@ -135,6 +135,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
     const struct permission_request request = {.record = &id->hash,
                                                .action = SCOPE_TRIGGER,
                                                .namespace_name = event->namespace_name,
+                                               .labels = &definition->where,
                                                .stamp = event->stamp,
                                                .authority_number = event->authority_number};
     char name[NAME_JOB_SIZE];

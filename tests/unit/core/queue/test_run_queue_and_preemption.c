@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -54,6 +55,46 @@ static void a_frozen_run_keeps_memory_and_named_resources(void **state)
     assert_int_equal(queue_entry_spent_ms(holder, QUEUE_FROZEN, 20), 2);
     queue_remove(&queue, holder);
     assert_move(20, QUEUE_START, wants_gpu);
+}
+
+#define KEY(id, limit) .quota = {.is_limited = true, .signer = {{id}}, .slots = (limit)}
+
+static void a_key_waits_for_its_quota_while_others_pass(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=8 cpu=8", "fifo");
+    struct queue_entry *first = ADD("slots=8", 0, LONG, KEY(1, 2)); // reduced to the quota
+    assert_move(0, QUEUE_START, first);
+    const struct queue_entry *second = ADD("cpu=1", 1, LONG, KEY(1, 2));
+    const struct queue_entry *third = ADD("slots=2", 1, LONG, KEY(1, 2));
+    const struct queue_entry *other = ADD("slots=4", 2, LONG, KEY(2, 0));
+    assert_move(2, QUEUE_START, other);
+    assert_move(2, QUEUE_NONE, NULL);
+    assert_true(queue_awaits_quota(second));
+    queue_set_quota(&queue, &first->params.quota.signer, 1);
+    queue_remove(&queue, first);
+    assert_move(3, QUEUE_START, second);
+    assert_move(3, QUEUE_NONE, NULL);
+    queue_set_quota(&queue, &second->params.quota.signer, 3);
+    assert_move(3, QUEUE_START, third);
+}
+
+static void limited_keys_leave_one_slot_whatever_they_queue(void **state)
+{
+    (void)state;
+    support_queue_init(&queue, "slots=64 memory=64K", "fifo");
+    assert_move(0, QUEUE_START, ADD("memory=64K", 0, LONG, KEY(1, 0)));
+    for (int i = 1; i <= 2 * QUEUE_PASS_COUNT_MAX; i++) {
+        char demand[32];
+        snprintf(demand, sizeof demand, "memory=%dK", i);
+        (void)ADD(demand, 1, LONG, KEY(1, 0));
+    }
+    assert_true(queue_awaits_limited_slots(&queue, ADD("slots=64", 1, LONG, KEY(2, 0))));
+    assert_move(1, QUEUE_NONE, NULL);
+    assert_move(2, QUEUE_START, ADD("slots=1", 2, LONG));
+    queue_deinit(&queue);
+    support_queue_init(&queue, "slots=1", "fifo"); // a single slot is shared
+    assert_move(0, QUEUE_START, ADD("slots=1", 0, LONG, KEY(1, 0)));
 }
 
 static void only_runs_needing_other_resources_may_pass(void **state)
@@ -220,7 +261,7 @@ static void srtf_preempts_a_run_when_it_overruns(void **state)
 
 // --- random simulations ---
 
-enum { RUN_COUNT_MAX = 64, KIND_COUNT = 5, PROCESSES = 2, GPU = 4 };
+enum { RUN_COUNT_MAX = 64, KIND_COUNT = 5, PROCESSES = 2, GPU = 4, QUOTA = 2 };
 
 static const char *const NAMES[KIND_COUNT] = {"slots", "cpu", "", "memory", "gpu"};
 static const char *const DISCIPLINES[] = {
@@ -303,6 +344,12 @@ static void add_random_run(bool is_small)
     for (int kind = 0; kind < KIND_COUNT; kind++)
         if (kind != PROCESSES && random_below(3) == 0)
             demand[kind] = is_small ? kind != GPU : 1 + random_below(sim.capacity[kind]);
+    if (!is_small && random_below(3) == 0) { // key 1 has a quota; key 2 has other limits
+        const uint8_t key = (uint8_t)(1 + random_below(2));
+        params.quota = (struct queue_quota){true, {{key}}, key == 1 ? QUOTA : 0};
+        demand[0] = MIN_OF(demand[0], MAX_OF(sim.capacity[0] - 1, 1));
+        demand[0] = key == 1 ? MIN_OF(demand[0], (int64_t)QUOTA) : demand[0];
+    }
     if (sim.count < RUN_COUNT_MAX)
         add_run(demand, params);
 }
@@ -325,6 +372,18 @@ static int64_t free_of(int kind)
     return free;
 }
 
+// Checks the limits after a start for `key`. At other times, adopted runs may exceed them.
+static void check_quotas(uint8_t key)
+{
+    int64_t used[3] = {0};
+    EACH_RUN(run)
+    {
+        used[run->entry->params.quota.signer.b[0]] += run->state == QUEUE_WAITING ? 0 : run->demand[0];
+    }
+    assert_true(key != 1 || used[1] <= QUOTA);
+    assert_true(key == 0 || used[1] + used[2] <= MAX_OF(sim.capacity[0] - 1, 1));
+}
+
 static void check_move(enum queue_move move, struct run *run)
 {
     static const enum queue_state FROM[] = {
@@ -336,6 +395,8 @@ static void check_move(enum queue_move move, struct run *run)
         assert_true(!run->demand[kind] || run->demand[kind] <= free_of(kind));
     run->state = move == QUEUE_FREEZE ? QUEUE_FROZEN : QUEUE_RUNNING;
     assert_int_equal(run->entry->state, run->state);
+    if (move == QUEUE_START)
+        check_quotas(run->entry->params.quota.signer.b[0]);
     sim.freeze_count += move == QUEUE_FREEZE;
 }
 
@@ -348,7 +409,8 @@ static void make_moves(void)
         check_move(move, entry->owner);
     }
     for (int kind = 0; kind < KIND_COUNT; kind++)
-        assert_int_equal(queue.free.of[kind], free_of(kind));
+        assert_int_equal(queue.free.of[kind <= PROCESSES ? kind : QUEUE_NAMED + kind - PROCESSES - 1],
+                         free_of(kind));
     assert_int_equal(queue.waiting_count + queue.frozen_count + queue.running_count, sim.count);
     assert_true(queue.running_count || !sim.count); // no deadlock
     assert_true(queue.next_move_ms > sim.now_ms);
@@ -454,6 +516,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_teardown(name, end_queue)
     const struct CMUnitTest tests[] = {
         TEST(a_frozen_run_keeps_memory_and_named_resources),
+        TEST(a_key_waits_for_its_quota_while_others_pass),
+        TEST(limited_keys_leave_one_slot_whatever_they_queue),
         TEST(only_runs_needing_other_resources_may_pass),
         TEST(demand_is_clamped_to_capacity),
         TEST(cpu_demand_preempts_only_cpu_users),

@@ -102,9 +102,15 @@ static struct authority_entry good_operator(void)
     struct authority_entry entry = {.number = 5, .previous = {{6}}, .change = AUTHORITY_OPERATOR};
     entry.operator_.key = keys[2];
     strcpy(entry.operator_.name, "anna");
-    entry.operator_.scope =
-        (struct scope){spaces, COUNT_OF(spaces), {labels, COUNT_OF(labels)}, actions, COUNT_OF(actions),
-                       users,  COUNT_OF(users)};
+    entry.operator_.scope = (struct scope){spaces,
+                                           COUNT_OF(spaces),
+                                           {labels, COUNT_OF(labels)},
+                                           actions,
+                                           COUNT_OF(actions),
+                                           users,
+                                           COUNT_OF(users),
+                                           0,
+                                           0};
     entry.operator_.not_after_ms = SUPPORT_WALL_MS;
     return entry;
 }

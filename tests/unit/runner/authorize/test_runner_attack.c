@@ -346,9 +346,35 @@ static void node_outside_the_scope_labels_is_denied(void **state)
     struct envelope_signer carol = make_carol(runner, &scope);
     struct definition definition = support_runner_definition(runner, "job", "true");
     definition.authority_number = 3;
+    (void)support_runner_define(runner, &carol, &definition);
+    assert_false(runner->got.frame.ok); // its selector lacks the key's label
+    definition.where = scope.labels;
     struct hash id = support_runner_define(runner, &carol, &definition);
     struct frame_start start = support_runner_due_start(runner, &id);
-    support_attack_denied(runner, &start, 2, "permissions do not allow");
+    support_attack_denied(runner, &start, 3, "");
+}
+
+static void slots_and_priority_of_a_key_are_enforced(void **state)
+{
+    struct support_runner *runner = *state;
+    struct scope scope = support_scope_all();
+    scope.slots = 1;
+    scope.max_priority = 1 + 20;
+    struct envelope_signer carol = make_carol(runner, &scope);
+    struct definition definition = support_runner_definition(runner, "first", "sleep 60");
+    definition.authority_number = 3;
+    (void)support_runner_define(runner, &carol, &definition);
+    assert_false(runner->got.frame.ok); // the default priority is too high
+    definition.priority = scope.max_priority;
+    struct hash id = support_runner_define(runner, &carol, &definition);
+    struct frame_start start = support_runner_due_start(runner, &id);
+    (void)support_runner_run(runner, &start);
+    strcpy(definition.name, "second");
+    id = support_runner_define(runner, &carol, &definition);
+    start = support_runner_due_start(runner, &id);
+    support_attack_denied(runner, &start, 5, "limited to 1 slots");
+    start = support_attack_define_plain(runner, "unlimited");
+    support_attack_started(runner, &start);
 }
 
 static void bad_signature_or_wrong_signer_is_rejected(void **state)
@@ -520,6 +546,7 @@ int main(int argc, char **argv)
         TEST(revoking_a_definition_restores_the_previous_one),
         TEST(user_namespace_or_action_out_of_scope_is_denied),
         TEST(node_outside_the_scope_labels_is_denied),
+        TEST(slots_and_priority_of_a_key_are_enforced),
         TEST(bad_signature_or_wrong_signer_is_rejected),
         TEST(authority_entry_after_gap_or_by_other_root_is_rejected),
         TEST(local_policy_is_enforced),

@@ -1,0 +1,144 @@
+# test_grants.py - a key with limits stays within them: its namespaces, nodes, slots and priority.
+import os
+
+import fleet
+import fleet_case
+from three_nodes import Mark
+
+NEVER = ["--at", "in 9h"]
+
+
+class GrantCase(fleet_case.FleetCase):
+    def grant(self, name, *scope):
+        """Grants a key on the first node. Returns a function that runs a command with that key."""
+        key = self.one.operator(name, *scope)
+        return lambda *words, **options: self.one.run("--operator", key, *words, **options)
+
+    def wait_outcome(self, job, outcome):
+        return fleet.wait_until(lambda: self.one.ended(job, outcome), 30, f"{job} is {outcome}")[0]
+
+
+class Nodes(GrantCase):
+    """The first node has the label site=prod, and the second site=lab."""
+
+    def setUp(self):
+        self.one = self.fleet.node("prod")
+        self.one.init("--label", "site=prod")
+        self.one.start()
+        self.fleet.join("lab", self.one, "--label", "site=lab")
+
+    def wait_starts(self, mark):
+        """Waits for three more starts, and returns the nodes of all starts so far."""
+        count = len(mark.starts())
+        fleet.wait_until(lambda: len(mark.starts()) >= count + 3, 60, "the job runs")
+        return {node for _, _, node, _ in mark.starts()}
+
+    def test_adopt_widens(self):
+        bob, mark = self.grant("bob", "--label", "site=lab", "--namespace", "lab", "--namespace", "old"), Mark(self.fleet.path("mark"))
+        job = ["--every", "1s", "--spread", "all", *fleet.USER, "--shell", mark.line]
+        self.assertIn("limited to site=lab", bob("add", "lab/mine", "--where", "site=prod", *job, status=fleet.FAILED).stderr)
+        self.assertIn("site=lab", bob("add", "lab/mine", *job).stdout)
+        bob("add", "old/stopped", "--every", "1s", *fleet.USER, "--", "true")
+        self.assertEqual(self.wait_starts(mark), {"lab"})
+        self.assertIn("unchanged", bob("set", "lab/mine", "--unset", "where").stdout)
+
+        # A file without the selector is the same job for bob, and an export carries the selector.
+        path = self.fleet.path("job.yaml")
+        exported = self.one.run("export").stdout
+        self.assertRegex(exported, r"where:\s+\{?site: lab")
+        with open(path, "w", encoding="utf-8") as file:
+            file.writelines(line for line in exported.splitlines(True) if "where:" not in line and "site: lab" not in line)
+        self.assertIn("0 changed, 2 unchanged", bob("apply", path).stdout)
+
+        self.one.run("key", "grant", "bob", "--namespace", "lab")
+        self.wait_outcome("old/stopped", "denied")
+        for _ in range(2):  # the second time, the key is already revoked
+            answer = self.one.ask("key", "revoke", "bob", "--adopt")
+            self.assertEqual(answer["not_adopted"], ["old/stopped"])
+        self.assertTrue(self.one.ask("show", "old/stopped")["problem"])
+        self.assertEqual(self.wait_starts(mark), {"lab"})
+        self.one.run("set", "lab/mine", "--time-limit", "1h")
+        self.assertEqual(self.wait_starts(mark), {"lab"})
+        self.one.run("set", "lab/mine", "--unset", "where")  # an operator without limits may widen it on purpose
+        fleet.wait_until(lambda: "prod" in self.wait_starts(mark), 30, "the job runs on prod")
+
+    def test_scoped_key_touches_others(self):
+        request = self.one.run("key", "request", "eve", "--out", self.fleet.path("eve.key")).stdout
+        for limit in (("--label", "site=lab"), ("--user", "nobody")):
+            self.assertIn("needs --namespace", self.one.run("key", "grant", "-", *limit, stdin=request, status=fleet.USAGE).stderr)
+        bob = self.grant("bob", "--label", "site=lab", "--namespace", "lab")
+        self.one.add("theirs", *NEVER, "--node", "prod", "--", "true")
+        for words in (("pause", "theirs"), ("rm", "theirs"), ("set", "theirs", "--priority", "1"), ("run", "theirs"), ("emit", "deploy")):
+            self.assertIn("no permission for namespace main", bob(*words, status=fleet.FAILED).stderr)
+
+        # An event in the key's own namespace starts commands only on the key's nodes.
+        for node in ("prod", "lab"):
+            self.one.add(f"lab/on-{node}", "--event", "lab/deploy", "--node", node, "--", "true")
+        bob("emit", "lab/deploy", "--data", "from-bob")
+        self.wait_outcome("lab/on-lab", "ok")
+        self.wait_outcome("lab/on-prod", "denied")
+        self.one.run("retry", "lab/on-prod", status=fleet.FAILED)
+        self.assertEqual(self.one.ended("lab/on-prod", "ok"), [])
+        self.one.run("emit", "lab/deploy")
+        self.wait_outcome("lab/on-prod", "ok")
+
+
+class OneNode(GrantCase):
+    def setUp(self):
+        self.one = self.fleet.node("one")
+        self.one.init()
+        self.one.start("--slots", "4")
+
+    def queue(self):
+        return {run["job"]: run for run in self.one.ask("queue")["items"][0]["runs"]}
+
+    def hold(self, key, job, *options):
+        """Starts a run that lasts until release(job), and returns its queue entry."""
+        gate = self.fleet.path(os.path.basename(job))
+        key("add", job, *NEVER, *fleet.USER, *options, "--shell", f"until [ -e {gate} ]; do sleep 0.1; done")
+        key("run", job)
+        return fleet.wait_until(lambda: self.queue().get(job), 30, f"{job} is in the queue")
+
+    def release(self, job):
+        open(self.fleet.path(os.path.basename(job)), "w", encoding="utf-8").close()
+        self.wait_outcome(job, "ok")
+
+    def test_namespace_key_moves_machines(self):
+        bob = self.grant("bob", "--namespace", "lab", "--user", "nobody")
+        for words in (("label", "one", "role=scratch"), ("expel", "one"), ("invite",)):
+            bob(*words, status=fleet.FAILED)
+        self.one.run("label", "one", "role=db")
+        words = "define, delete, pause, run or cancel any job in namespace lab; start commands on any node; define them for user nobody"
+        self.assertIn(f"bob may {words}\n", self.one.run("key", "grant", "bob", "--expires", "never").stdout)
+        self.assertIn(words, self.one.run("key", "list").stdout)
+        self.grant("carl")("invite")
+        self.one.run("key", "grant", "carl", "--slots", "2")  # a limit that is added later removes `invite` too
+        actions = {row["name"]: row["actions"] for row in self.one.ask("key", "list")}
+        self.assertEqual([actions["bob"], actions["carl"]], [["define", "pause", "trigger"]] * 2)
+
+    def test_one_key_takes_all_slots(self):
+        bob, carl = self.grant("bob", "--namespace", "lab"), self.grant("carl", "--namespace", "web")
+        self.assertEqual(self.hold(bob, "lab/sit", "--demand", "slots=4")["state"], "running")
+        self.assertTrue(self.hold(carl, "web/next", "--priority", "100")["is_slot_reserved"])
+        self.assertIn("reserved for keys without limits", self.one.run("why", "web/next").stdout)
+        self.assertEqual(self.hold(self.one.run, "tick", "--priority", "0")["state"], "running")
+        for job in ("tick", "lab/sit", "web/next"):
+            self.release(job)
+
+    def test_slots_and_priority_of_a_key(self):
+        bob = self.grant("bob", "--namespace", "lab", "--slots", "1", "--max-priority", "20")
+        for option, words in ((("--priority", "21"), "at most 20"), (("--demand", "slots=2"), "more slots")):
+            self.assertIn(words, bob("add", "lab/x", *NEVER, *fleet.USER, *option, "--", "true", status=fleet.FAILED).stderr)
+        self.assertEqual(self.hold(bob, "lab/first")["priority"], 20)
+        self.one.run("key", "grant", "bob", "--max-priority", "10")
+        self.one.run("restart")  # a hot upgrade keeps the count
+        self.assertEqual(fleet.wait_until(lambda: self.queue().get("lab/first"), 30, "the run is adopted")["priority"], 10)
+        self.assertEqual(self.hold(bob, "lab/second")["key_slots"], 1)
+        self.assertIn("limited to 1 slot per node", self.one.run("why", "lab/second").stdout)
+        self.one.run("key", "grant", "bob", "--slots", "all")
+        self.release("lab/second")
+        self.release("lab/first")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
