@@ -43,8 +43,11 @@ bool authority_log_revocation_index(const struct authority_log *log, const struc
 
 static void operators_clear(struct authority_log *log)
 {
-    for (size_t i = 0; i < log->operator_count; i++)
+    for (size_t i = 0; i < log->operator_count; i++) {
+        for (size_t k = 0; k < log->operators[i].grant_count; k++)
+            free(log->operators[i].grants[k].kept.items);
         free(log->operators[i].grants);
+    }
     log->operator_count = 0;
 }
 
@@ -67,6 +70,7 @@ static void operator_apply(struct authority_log *log, const struct authority_log
         .not_after_ms = entry->entry.operator_.not_after_ms,
         .granted_ms = entry->entry.operator_.granted_ms,
     };
+    authority_log_collect_kept(entry, &operator_->grants[operator_->grant_count - 1]);
 }
 
 // Returns true if the active chain should follow `a` instead of `b`, where both entries have the same parent
@@ -291,7 +295,7 @@ void authority_log_deinit(struct authority_log *log)
     free(log->chain);
     free(log->operators);
     for (size_t i = 0; i < log->revocation_count; i++)
-        free(log->revocations[i].kept);
+        free(log->revocations[i].kept.items);
     free(log->revocations);
     buffer_deinit(&log->genesis_envelope);
     arena_deinit(&log->arena);
@@ -362,11 +366,6 @@ const struct authority_log_revocation *authority_log_find_revocation(const struc
 {
     size_t index;
     return authority_log_revocation_index(log, id, &index) ? &log->revocations[index] : NULL;
-}
-
-bool authority_log_keeps(const struct authority_log_revocation *revocation, const struct hash *record)
-{
-    return authority_log_has_prefix(revocation, record->b);
 }
 
 const char *authority_log_outcome_text(int outcome)

@@ -30,12 +30,20 @@ struct authority_log_entry {
     const struct authority_log_entry *previous;
 };
 
+// The records that stay valid although their key was revoked or narrowed.
+struct authority_log_kept {
+    struct record_prefix *items; // owned; sorted id prefixes
+    size_t count;
+};
+
 // The permissions that one log entry grants to an operator.
 struct authority_log_grant {
     uint64_t number;
     struct scope scope;
     int64_t not_after_ms; // expiry: records stamped later are invalid; 0 if there is no expiry
     int64_t granted_ms;   // signer's wall time when the grant was made, or 0 if not recorded
+    bool has_kept;        // the grant changed the scope, so it comes with a list, which may be empty
+    struct authority_log_kept kept;
 };
 
 struct authority_log_revocation {
@@ -43,10 +51,7 @@ struct authority_log_revocation {
     struct public_key key;
     uint64_t stamp;  // stamp of the earliest revocation of this key
     uint64_t number; // number of the first entry that revokes this key
-    // Owned; sorted id prefixes of the records that this key signed and that stay valid despite the
-    // revocation
-    struct record_prefix *kept;
-    size_t kept_count;
+    struct authority_log_kept kept;
 };
 
 struct authority_log_operator {
@@ -126,14 +131,14 @@ const struct public_key *authority_log_find_key(const struct authority_log *log,
 // Returns the revocation of a root, operator or node key, or NULL if the key is not revoked.
 const struct authority_log_revocation *authority_log_find_revocation(const struct authority_log *log,
                                                                      const struct node_id *id);
-// Returns true if the revocation lists `record` as still valid.
-bool authority_log_keeps(const struct authority_log_revocation *revocation, const struct hash *record);
+// Returns true if the list of a revocation or grant names `record` as still valid.
+bool authority_log_keeps(const struct authority_log_kept *kept, const struct hash *record);
 
 const char *authority_log_outcome_text(int outcome);
 
 // Shared only by authority_log.c and key_revocation.c.
 bool authority_log_entry_revokes(const struct authority_log_entry *entry);
-bool authority_log_has_prefix(const struct authority_log_revocation *revocation, const void *prefix);
+void authority_log_collect_kept(const struct authority_log_entry *entry, struct authority_log_grant *grant);
 void authority_log_apply_revocation(struct authority_log *log, const struct authority_log_entry *entry);
 bool authority_log_revocation_index(const struct authority_log *log, const struct node_id *id,
                                     size_t *ret_at);

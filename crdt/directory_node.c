@@ -1,7 +1,5 @@
 #include "crdt/directory_node.h"
 
-#include "crdt/scope_match.h"
-
 #include <string.h>
 
 int directory_node_compare(const struct tree_node *node, const void *id)
@@ -60,8 +58,9 @@ static const struct directory_record *find_admission(const struct directory_node
 {
     const struct directory_record *named =
         node->keys ? directory_node_find_record(node, &node->keys->body.keys.admission) : NULL;
-    if (named && named->kind == ENVELOPE_ADMISSION)
-        return named;
+    // The node's own word decides, because any inviter with a token can sign an admission for a known key
+    if (named)
+        return named->kind == ENVELOPE_ADMISSION ? named : NULL;
     // Fall back to the admission with the lowest id. If the node has any admission, that one is first in its
     // list of records.
     const struct directory_record *record = node->records;
@@ -70,13 +69,13 @@ static const struct directory_record *find_admission(const struct directory_node
 
 int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted)
 {
-    const struct directory_record *admission = find_admission(node);
+    const struct directory_record *admission = node->admission;
     bool had_labels = !admission || labels_cover(&admission->invite->body.invite.labels, wanted);
     bool has_labels = had_labels;
     int64_t since_ms = 0, before_ms = 0;
     uint64_t serial = 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
-        if (!record->is_applied)
+        if (record->kind != ENVELOPE_NODE)
             continue;
         if (record->body.node.serial != serial) { // of concurrent records, only the last counts
             serial = record->body.node.serial;
@@ -89,23 +88,15 @@ int64_t directory_node_labelled_ms(const struct directory_node *node, const stru
     return since_ms;
 }
 
-// Returns true if the operator who signed `record` is allowed to manage a node that has these labels.
-static bool may_modify(const struct authority_log *log, const struct directory_record *record,
-                       const struct labels *labels)
-{
-    const struct authority_log_operator *signer = authority_log_find_operator(log, &record->signer);
-    const struct authority_log_grant *grant =
-        signer ? authority_log_find_grant(signer, record->body.node.authority_number) : NULL;
-    return grant && scope_has_node(&grant->scope, labels);
-}
-
 static void apply_admission(struct directory_node *node, const struct directory_record *record)
 {
     const struct admission *body = &record->body.admission;
     node->name = body->name;
     node->labels = record->invite->body.invite.labels;
-    memcpy(node->salt, body->salt, sizeof node->salt);
-    node->weight = body->weight;
+    // Salt and weight decide which jobs a node owns, so the inviting node has no say in them
+    const struct hash salt = hash_tagged("katydid-salt-1", bytes_of(node->key.b, sizeof node->key.b));
+    memcpy(node->salt, salt.b, sizeof node->salt);
+    node->weight = DIRECTORY_NODE_WEIGHT;
     node->is_worker = record->invite->body.invite.is_worker;
     node->runner_key = body->runner_key;
     node->serial = 0;
@@ -125,30 +116,16 @@ static void apply_node_record(struct directory_node *node, const struct director
     node->record = record->id;
 }
 
-// Applies the operator-signed records about this node in order of their serial numbers. A record is ignored
-// unless its signer may manage a node with the labels that this node had before that serial number. Among
-// equal serial numbers the higher record id wins. An expulsion is permanent, so a concurrent change of labels
-// cannot undo it.
-static void apply_node_records(struct directory_node *node, const struct authority_log *log, bool has_labels)
+// Applies the operator-signed records about this node in order of their serial numbers. Among equal serial
+// numbers the higher record id wins. An expulsion is permanent, so a concurrent change of labels cannot undo
+// it.
+static void apply_node_records(struct directory_node *node)
 {
-    struct labels before = node->labels;
-    bool has_before = has_labels;
-    uint64_t serial = 0;
     node->is_expelled = node->is_purged = false;
-    for (struct directory_record *record = node->records; record; record = record->next) {
-        record->is_expelling = record->is_applied = false;
+    for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;
-        if (record->body.node.serial != serial) {
-            before = node->labels;
-            has_before = has_labels;
-            serial = record->body.node.serial;
-        }
-        if (has_before && !may_modify(log, record, &before))
-            continue;
         apply_node_record(node, record);
-        has_labels = record->is_applied = true;
-        record->is_expelling = record->body.node.is_expelled;
         node->is_expelled |= record->is_expelling;
         node->is_purged |= record->body.node.is_purged;
     }
@@ -158,11 +135,13 @@ void directory_node_update(struct directory_node *node, const struct authority_l
 {
     assert(node->records);
     const struct directory_record *admission = find_admission(node);
-    node->labels = (struct labels){0};
+    node->admission = admission;
     node->admitted_ms = admission ? admission->body.admission.at_ms : 0;
+    node->has_weak_name =
+        admission && !directory_record_is_unrestricted(admission->invite, &admission->id.hash, log);
     if (admission)
         apply_admission(node, admission);
-    apply_node_records(node, log, admission != NULL);
+    apply_node_records(node);
     node->has_keys = node->keys != NULL;
     if (node->keys) {
         node->datagram_key = node->keys->body.keys.datagram_key;

@@ -5,6 +5,8 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory_record.h"
 
+enum { DIRECTORY_NODE_WEIGHT = 100 }; // weight of a node that has no node record
+
 struct directory_node {
     struct tree_node by_id; // must be the first member
     struct node_id id;
@@ -26,7 +28,9 @@ struct directory_node {
     bool is_expelled;
     bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
     int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
-    bool has_lost_name;  // a newer node has the same name and runs the jobs pinned to that name
+    bool has_lost_name;  // another node has the same name, so this one runs no jobs pinned to that name
+    bool has_weak_name;  // a restricted key invited the node, so it never wins a name that another node has
+    const struct directory_record *admission; // the admission with which the node joined, or NULL
     struct directory_record *records; // valid admissions and node records, sorted by (serial, id)
     struct directory_record *keys;    // current keys record, or NULL
 };

@@ -1,6 +1,8 @@
 #include "crdt/directory_record.h"
 
 #include "crdt/hlc_stamp.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -28,6 +30,7 @@ static bool record_decode(struct directory_record *record, const struct envelope
         if (node_record_decode(envelope->body, &record->arena, &record->body.node) != 0)
             return false;
         record->subject = node_id_of(&record->body.node.node_key);
+        record->is_expelling = record->body.node.is_expelled;
         return true;
     default:
         return false;
@@ -66,13 +69,14 @@ int directory_record_compare(const struct tree_node *node, const void *id)
                       sizeof(struct record_id));
 }
 
-int directory_record_compare_use(const struct tree_node *node, const void *admission)
+bool directory_record_is_unrestricted(const struct directory_record *invite, const struct hash *admission,
+                                      const struct authority_log *log)
 {
-    const struct directory_record *record =
-        (const void *)((const char *)node - offsetof(struct directory_record, by_use));
-    const struct admission *mine = &record->body.admission, *wanted = admission;
-    int order = memcmp(&mine->invite, &wanted->invite, sizeof mine->invite);
-    return order ? order : (mine->use > wanted->use) - (mine->use < wanted->use);
+    const struct permission_request request = {.record = admission,
+                                               .action = SCOPE_INVITE,
+                                               .needs_unrestricted = true,
+                                               .authority_number = invite->body.invite.authority_number};
+    return permission_is_accepted(permission_check(log, &invite->signer, &request));
 }
 
 bool directory_record_allows_name(const struct invite *invite, const char *name)

@@ -3,6 +3,7 @@
 #ifndef CRDT_DIRECTORY_RECORD_H
 #define CRDT_DIRECTORY_RECORD_H
 
+#include "crdt/authority_log.h"
 #include "crdt/avl_tree.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/signed_envelope.h"
@@ -10,7 +11,6 @@
 struct directory_record {
     struct tree_node by_id; // must be the first member
     struct record_id id;
-    struct tree_node by_use; // link in directory.uses; admissions only
     // If this record admits a node, the invite that the node used, which supplies its labels
     const struct directory_record *invite;
     struct directory_record *next; // next record about the same node
@@ -29,8 +29,7 @@ struct directory_record {
     uint32_t size;          // size of `envelope` in bytes
     uint8_t kind;           // enum envelope_kind
     bool is_live;           // valid under the current authority log and not superseded
-    bool is_expelling;      // this record expels the node `subject`, and its signer was allowed to do so
-    bool is_applied;        // a node record whose signer was allowed to manage the node `subject`
+    bool is_expelling;      // this record expels the node `subject`
     uint8_t envelope[];     // the signed bytes as received
 };
 
@@ -39,12 +38,13 @@ struct directory_record *directory_record_new(const struct record_id *id, const 
 void directory_record_free(struct directory_record *record);
 struct bytes directory_record_bytes(const struct directory_record *record);
 int directory_record_compare(const struct tree_node *node, const void *id);
-// Tree comparator for `by_use`. Orders the records that admit nodes by their invite, then by which use of
-// that invite (first, second, ...) they consumed.
-int directory_record_compare_use(const struct tree_node *node, const void *admission);
 
 // Returns true if `name` matches the invite's name pattern.
 bool directory_record_allows_name(const struct invite *invite, const char *name);
+// Returns true if a key without restrictions signed `invite`. If the key was narrowed since, that holds only
+// for an admission that the narrowing grant lists. `admission` is NULL for a node that is about to join.
+bool directory_record_is_unrestricted(const struct directory_record *invite, const struct hash *admission,
+                                      const struct authority_log *log);
 // Compares two records by serial, then record id.
 int directory_record_order(const struct directory_record *a, const struct directory_record *b);
 

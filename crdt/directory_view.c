@@ -33,6 +33,8 @@ static int compare_name(const void *left, const void *right)
     const struct directory_node *const *a = left, *const *b = right;
     int order = strcmp((*a)->name, (*b)->name);
     if (!order)
+        order = (*b)->has_weak_name - (*a)->has_weak_name;
+    if (!order)
         order = ((*a)->admitted_ms > (*b)->admitted_ms) - ((*a)->admitted_ms < (*b)->admitted_ms);
     return order ? order : memcmp(&(*a)->id, &(*b)->id, sizeof(struct node_id));
 }
@@ -48,8 +50,13 @@ void directory_resolve_names(struct directory *directory)
             nodes[count++] = node;
     }
     qsort(nodes, count, sizeof *nodes, compare_name);
-    for (size_t i = 1; i < count; i++)
-        nodes[i - 1]->has_lost_name = strcmp(nodes[i - 1]->name, nodes[i]->name) == 0;
+    for (size_t i = 1; i < count; i++) {
+        if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
+            continue;
+        nodes[i - 1]->has_lost_name = true;
+        // Of two nodes that restricted keys invited, neither wins: the time of an admission is easy to forge
+        nodes[i]->has_lost_name = nodes[i]->has_weak_name;
+    }
 }
 
 // --- proof -------------------------------------------------------------------
@@ -179,7 +186,6 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_WRONG_KIND] = "not a directory record",
         [DIRECTORY_NOT_INVITER] = "not signed by the node named in the invite",
         [DIRECTORY_NO_SUCH_USE] = "the invite was used more times than allowed",
-        [DIRECTORY_USE_TAKEN] = "the invite was already used by another node",
         [DIRECTORY_TOO_LATE] = "the invite had expired",
         [DIRECTORY_NAME_REFUSED] = "the invite does not allow this name",
         [DIRECTORY_WRONG_NODE] = "the record of the node's keys refers to another node's admission",

@@ -2,6 +2,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "proto/record/admission_proof.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,6 @@ void directory_init(struct directory *directory)
     tree_init(&directory->nodes, directory_node_compare);
     tree_init(&directory->records, directory_record_compare);
     tree_init(&directory->inactive, directory_record_compare);
-    tree_init(&directory->uses, directory_record_compare_use);
 }
 
 void directory_deinit(struct directory *directory)
@@ -50,15 +50,27 @@ static int outcome_of(enum permission permission)
     }
 }
 
-// Checks that the operator who signed an invite or node record may assign these labels.
-static int check_grant(const struct authority_log *log, const struct directory_record *record,
-                       const struct labels *labels, uint64_t authority_number)
+// Checks that the operator may sign `invite`. `id` is the record that a revocation or a narrowing grant must
+// list: the invite itself, or an admission that is based on it.
+static int check_invite(const struct authority_log *log, const struct directory_record *invite,
+                        const struct record_id *id)
 {
-    struct permission_request request = {
+    const struct permission_request request = {
+        .record = &id->hash,
+        .action = SCOPE_INVITE,
+        .labels = &invite->body.invite.labels,
+        .authority_number = invite->body.invite.authority_number,
+    };
+    return outcome_of(permission_check(log, &invite->signer, &request));
+}
+
+static int check_node_record(const struct authority_log *log, const struct directory_record *record)
+{
+    const struct permission_request request = {
         .record = &record->id.hash,
         .action = SCOPE_INVITE,
-        .labels = labels,
-        .authority_number = authority_number,
+        .needs_unrestricted = true,
+        .authority_number = record->body.node.authority_number,
     };
     return outcome_of(permission_check(log, &record->signer, &request));
 }
@@ -74,11 +86,6 @@ static int check_expiry(const struct authority_log *log, const struct directory_
         return DIRECTORY_INVITE_UNKNOWN;
     if (at_ms > invite->body.invite.expires_ms || (grant->not_after_ms && at_ms > grant->not_after_ms))
         return DIRECTORY_TOO_LATE;
-    // If the key of the inviting operator or inviting node is revoked, the record that admits the new node is
-    // valid only if the revocation lists it as still valid.
-    if (permission_is_void(log, &invite->signer, &record->id.hash) ||
-        permission_is_void(log, &record->signer, &record->id.hash))
-        return DIRECTORY_VOID;
     return 0;
 }
 
@@ -103,9 +110,9 @@ static int check_admission(const struct directory *directory, const struct autho
     int outcome = check_expiry(log, invite, record);
     if (outcome)
         return outcome;
-    struct tree_node *use = tree_find(&directory->uses, admission);
-    const struct directory_record *other = use ? CONTAINER_OF(use, struct directory_record, by_use) : NULL;
-    return other && memcmp(&other->id, &record->id, sizeof other->id) < 0 ? DIRECTORY_USE_TAKEN : 0;
+    if (permission_is_void(log, &record->signer, &record->id.hash))
+        return DIRECTORY_VOID;
+    return check_invite(log, invite, &record->id);
 }
 
 static int check_keys(const struct directory *directory, const struct directory_record *record)
@@ -127,13 +134,13 @@ static int check_record(const struct directory *directory, const struct authorit
 {
     switch (record->kind) {
     case ENVELOPE_INVITE:
-        return check_grant(log, record, &record->body.invite.labels, record->body.invite.authority_number);
+        return check_invite(log, record, &record->id);
     case ENVELOPE_ADMISSION:
         return check_admission(directory, log, record);
     case ENVELOPE_KEYS:
         return check_keys(directory, record);
     default:
-        return check_grant(log, record, &record->body.node.labels, record->body.node.authority_number);
+        return check_node_record(log, record);
     }
 }
 
@@ -177,10 +184,8 @@ static void apply(struct directory *directory, const struct authority_log *log,
     struct directory_node *node = node_of(directory, record);
     if (record->kind == ENVELOPE_KEYS)
         replace_keys(directory, node);
-    if (record->kind == ENVELOPE_ADMISSION) {
-        tree_add(&directory->uses, &record->by_use, &record->body.admission);
+    if (record->kind == ENVELOPE_ADMISSION)
         record->invite = tree_find(&directory->records, &record->body.admission.invite);
-    }
     directory_node_add(node, record);
     directory_node_update(node, log);
 }
@@ -193,9 +198,7 @@ static void deactivate(struct directory *directory, struct directory_record *rec
 }
 
 // Collects the records in `inactive` that are now valid, in record id order. Operator-signed node records
-// come first, because they depend only on the authority log and may expel the signers of other records. No
-// record is applied until all are checked, so that the lower record id always wins when two nodes joined with
-// the same use of an invite.
+// come first, because they depend only on the authority log and may expel the signers of other records.
 static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
                             struct directory_record **ready)
 {
@@ -234,7 +237,6 @@ void directory_recheck(struct directory *directory, const struct authority_log *
         free(tree_pop_any(&directory->nodes));
     while (directory->records.count)
         deactivate(directory, tree_pop_any(&directory->records));
-    tree_init(&directory->uses, directory_record_compare_use);
     directory->live = (struct fingerprint){0};
     directory->generation++;
     revive(directory, log);
@@ -279,6 +281,13 @@ static int verify(const struct directory *directory, const struct authority_log 
     return stored ? DIRECTORY_KNOWN : 0;
 }
 
+// Verifies the joining node's signature in an admission whose invite is known.
+static bool has_proof(const struct directory *directory, const struct directory_record *record)
+{
+    const struct directory_record *invite = tree_find(&directory->records, &record->body.admission.invite);
+    return admission_proof_verify(&record->body.admission, &invite->body.invite);
+}
+
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
@@ -300,16 +309,11 @@ static int add(struct directory *directory, const struct authority_log *log, str
     if (!record)
         return DIRECTORY_MALFORMED;
     outcome = is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
+    if (!outcome && !is_trusted && record->kind == ENVELOPE_ADMISSION && !has_proof(directory, record))
+        outcome = DIRECTORY_FORGED;
     if (outcome) {
         directory_record_free(record);
         return outcome;
-    }
-    if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
-        // Two nodes joined with the same use of an invite, and this record wins because its id is lower. The
-        // records that depend on the losing one must be validated again.
-        deactivate(directory, record);
-        directory_recheck(directory, log);
-        return 0;
     }
     apply(directory, log, record);
     if (record->is_expelling)

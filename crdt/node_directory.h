@@ -2,21 +2,24 @@
 // labels and weight.
 //
 // A node belongs to the fleet if an operator's node record (kind 0x13) or an admission (kind 0x11) names its
-// key. An admission is signed by the inviting node named in an operator's invite (0x10), and each use of an
-// invite admits one node. Labels come from the invite or node record, never from the node itself. The node's
-// self-signed keys record (0x12) binds its datagram key and refers to the record that admitted it.
+// key. Only a key without restrictions may sign node records. An admission is signed by the inviting node
+// named in an operator's invite (0x10), and carries the joining node's proof that it held the token. Labels
+// come from the invite or node record, never from the node itself. The node's self-signed keys record (0x12)
+// binds its datagram key and refers to the record that admitted it.
+//
+// The inviting node counts the uses of an invite. If it admits two nodes for one use, both are members and
+// `status` reports them, because any rule that picked one would let that node unseat the other.
 //
 // Among the records that are valid under the current authority log, these win:
-// - the node record with the highest serial whose signer's scope covers both the old and new labels; else the
-//   admission that the keys record refers to; else the admission with the lowest record id
-// - of two admissions for the same use of an invite, the lower record id
+// - the node record with the highest serial; else the admission that the keys record refers to; else the
+//   admission with the lowest record id
 // - of two keys records, the higher serial, then the higher record id
 //
 // Equal sets of records therefore give equal directories. A node record can expel a node permanently. Its
 // name becomes free, and the admissions it signed become invalid unless that record lists them (the node
 // could backdate new ones). A revoked node stays listed with a flag, and peers refuse to talk to it. Records
 // of a revoked node or operator key stay valid only if the revocation lists them; the same applies to
-// admissions based on a revoked operator's invite.
+// admissions based on a revoked operator's invite, or on an invite that a narrowed key may no longer sign.
 //
 // A record whose prerequisite (invite or admission) is missing is rejected with a specific outcome.
 // directory_live() nearly always lists prerequisites first; callers that add a batch should retry rejected
@@ -33,8 +36,6 @@ struct directory {
     struct tree nodes;    // struct directory_node, by node id
     struct tree records;  // valid records (struct directory_record), by record id
     struct tree inactive; // records that are invalid now but may become valid again
-    // Valid records that admit a node, sorted by invite and by which use of it they consumed
-    struct tree uses;
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -50,7 +51,7 @@ enum {
     DIRECTORY_NODE_UNKNOWN,   // the signing node is not in the directory yet
     DIRECTORY_INVITE_UNKNOWN, // the invite with which the node joined is missing or no longer valid
     DIRECTORY_ADMISSION_UNKNOWN, // the record that admitted the node is missing or no longer valid
-    DIRECTORY_OUT_OF_SCOPE,      // the operator may not invite nodes, or not with these labels
+    DIRECTORY_OUT_OF_SCOPE,      // the operator may not sign node records, or not this invite
     DIRECTORY_VOID,              // the signer of the record or of its invite is revoked
     DIRECTORY_FORGED,
     DIRECTORY_MALFORMED,
@@ -58,7 +59,6 @@ enum {
     // The record that admits the node is not signed by the inviter that the invite names
     DIRECTORY_NOT_INVITER,
     DIRECTORY_NO_SUCH_USE,  // the record claims more uses of the invite than the invite allows
-    DIRECTORY_USE_TAKEN,    // another node has already consumed this use of the invite
     DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired when the node joined
     DIRECTORY_NAME_REFUSED, // the invite does not allow this name
     // The record that declares a node's keys refers to the admission of a different node
@@ -93,8 +93,8 @@ bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id
 // nodes that invited it. An id may appear twice.
 void directory_prove(const struct directory *directory, const struct node_id *id, struct record_queue *queue);
 
-// Sets has_lost_name on nodes whose name was reused by a newer node. Call after changes, before reading that
-// flag.
+// Sets has_lost_name on nodes that share their name with a newer node, or whose claim to it is weak. Call
+// after changes, before reading that flag.
 void directory_resolve_names(struct directory *directory);
 
 struct hash directory_fingerprint(const struct directory *directory);

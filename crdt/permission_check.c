@@ -6,6 +6,8 @@
 
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request)
 {
+    if (request->needs_unrestricted && !scope_is_unrestricted(scope))
+        return false;
     return scope_has_action(scope, request->action) &&
            (!request->other_action || scope_has_action(scope, request->other_action)) &&
            (!request->namespace_name || scope_has_namespace(scope, request->namespace_name)) &&
@@ -37,6 +39,18 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .authority_number = definition->authority_number};
 }
 
+// Returns true if the operator has lost the permission for a record, and the grant that withdrew it does not
+// list the record. Such a record may be backdated.
+static bool is_withdrawn(const struct authority_log_operator *operator_,
+                         const struct permission_request *request)
+{
+    const struct authority_log_grant *narrowing = NULL;
+    for (size_t i = operator_->grant_count;
+         i-- > 0 && !permission_is_in_scope(&operator_->grants[i].scope, request);)
+        narrowing = &operator_->grants[i];
+    return narrowing && !(request->record && authority_log_keeps(&narrowing->kept, request->record));
+}
+
 struct permission_request permission_for_run_request(const char *namespace_name, const char *user,
                                                      uint64_t stamp, uint64_t authority_number)
 {
@@ -58,7 +72,8 @@ enum permission permission_check(const struct authority_log *log, const struct n
         return PERMISSION_UNKNOWN;
     const struct authority_log_grant *then = authority_log_find_grant(operator_, request->authority_number);
     // A priority limit that was set later does not stop the job: the run queue lowers its priority.
-    if (!then || !grant_covers(then, request) || !scope_has_priority(&then->scope, request->priority))
+    if (!then || !grant_covers(then, request) || !scope_has_priority(&then->scope, request->priority) ||
+        is_withdrawn(operator_, request))
         return PERMISSION_OUT_OF_SCOPE;
     if (operator_->is_revoked)
         return permission_is_void(log, signer, request->record) ? PERMISSION_VOID : PERMISSION_REVOKED;
@@ -70,7 +85,7 @@ bool permission_is_void(const struct authority_log *log, const struct node_id *s
                         const struct hash *record)
 {
     const struct authority_log_revocation *revocation = authority_log_find_revocation(log, signer);
-    return revocation && !(record && authority_log_keeps(revocation, record));
+    return revocation && !(record && authority_log_keeps(&revocation->kept, record));
 }
 
 bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)

@@ -4,10 +4,10 @@
 // Each record carries the authority log position at which it was signed (`authority_number`). Whether the
 // record is accepted depends on the signer's scope at that position, and so not on arrival order. If the
 // local log is shorter, it must be fetched first. Whether the record may still start runs depends on the
-// current head: a record outside its signer's current scope stays in the table but runs nothing. The same
-// applies to records listed in the revocation of their key; all other records of a revoked key are invalid.
-// Stamps are compared only with other stamps, never with a clock. A signer whose scope was narrowed or whose
-// key expired can backdate records; the remedy is revocation.
+// current head. A grant that narrows a key lists the records that stay in the table although they are outside
+// the new scope, and a revocation lists those of the revoked key. Listed records run nothing, and the others
+// are invalid, so the key gains nothing by naming an old position. Stamps are compared only with other
+// stamps, never with a clock. A signer whose key expired can backdate records; the remedy is revocation.
 #ifndef CRDT_PERMISSION_CHECK_H
 #define CRDT_PERMISSION_CHECK_H
 
@@ -22,7 +22,8 @@ enum permission {
     // With the remaining values, the record is rejected.
     // The signer's key is revoked, and the revocation does not list this record as still valid
     PERMISSION_VOID,
-    PERMISSION_OUT_OF_SCOPE, // the signer did not have permission for this record when signing it
+    PERMISSION_OUT_OF_SCOPE, // the signer lacked permission when signing, or lost it and the record is not
+                             // listed
     PERMISSION_UNKNOWN,      // the signer is not a known operator; the sender may have a newer log
     PERMISSION_BEHIND,       // signed under a newer authority log than the local one
 };
@@ -35,6 +36,7 @@ struct permission_request {
     const char *user;            // Unix user to check, or NULL to skip the check
     const struct labels *labels; // labels of the node concerned, or a job's label selector; may be NULL
     uint32_t priority;           // priority of the job being defined, otherwise 0
+    bool needs_unrestricted;     // only a key without any restriction will do
     uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
     uint64_t authority_number;
 };

@@ -38,3 +38,10 @@ bool scope_limits_jobs(const struct scope *scope)
     return !scope_has_namespace(scope, "*") || !scope_has_user(scope, "*") || scope->labels.count ||
            scope->slots || scope->max_priority;
 }
+
+bool scope_is_unrestricted(const struct scope *scope)
+{
+    return !scope_limits_jobs(scope) && scope_has_action(scope, SCOPE_DEFINE) &&
+           scope_has_action(scope, SCOPE_PAUSE) && scope_has_action(scope, SCOPE_TRIGGER) &&
+           scope_has_action(scope, SCOPE_INVITE);
+}

@@ -2,7 +2,7 @@
 //
 // A scope (struct scope in proto/record/authority_records.h) has lists of namespaces, actions and users,
 // where "*" matches everything and an empty list nothing. Its labels restrict the operator to nodes that have
-// all of them: the operator's jobs run only there, and only such nodes can be invited or relabelled.
+// all of them: the operator's jobs run only there, and only such nodes can be invited.
 #ifndef CRDT_SCOPE_MATCH_H
 #define CRDT_SCOPE_MATCH_H
 
@@ -11,7 +11,7 @@
 #define SCOPE_DEFINE  "define"  // permission to define and delete jobs, and to override a run's command
 #define SCOPE_PAUSE   "pause"   // pause and resume jobs
 #define SCOPE_TRIGGER "trigger" // request manual runs
-#define SCOPE_INVITE  "invite"  // sign invites and node records
+#define SCOPE_INVITE  "invite"  // sign invites
 
 bool scope_has_action(const struct scope *scope, const char *action);
 bool scope_has_namespace(const struct scope *scope, const char *namespace_name);
@@ -22,5 +22,8 @@ bool scope_has_node(const struct scope *scope, const struct labels *labels);
 bool scope_has_priority(const struct scope *scope, uint32_t priority);
 // Returns true if the scope limits the namespaces, users, nodes, slots or priority of the operator's jobs.
 bool scope_limits_jobs(const struct scope *scope);
+// Returns true if the scope has every action and no limits. Only such a key may sign node
+// records, because a node's labels and name decide where everybody's jobs run.
+bool scope_is_unrestricted(const struct scope *scope);
 
 #endif

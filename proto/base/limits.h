@@ -18,6 +18,7 @@ enum {
     LIMIT_RECORD_SIZE_MAX = 64 * 1024, // a complete envelope
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
+    LIMIT_NODE_RECORD_SIZE_MAX = 46 * 1024, // holds LIMIT_KEPT_COUNT_MAX id prefixes and all labels
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
     LIMIT_KEEP_COUNT_MAX = 400, // maximum records of a revoked key that one revocation can keep valid
     // Largest record sent in gossip; larger ones are announced, then fetched over a stream
@@ -28,7 +29,7 @@ enum {
     LIMIT_ROOT_COUNT_MAX = 8,
     LIMIT_SCOPE_COUNT_MAX = 64,
     // Maximum number of nodes that may stay in the fleet when the node that admitted them is expelled
-    LIMIT_KEPT_COUNT_MAX = 3500,
+    LIMIT_KEPT_COUNT_MAX = 2500,
     LIMIT_LABEL_COUNT_MAX = 32,
     LIMIT_ADDRESS_COUNT_MAX = 16,
     LIMIT_TRIGGER_COUNT_MAX = 16,

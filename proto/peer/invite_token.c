@@ -5,7 +5,7 @@
 
 enum {
     CHECKSUM_SIZE = 4,
-    FIXED_SIZE = 1 + HASH_SIZE + 8 + HASH_SIZE + PUBLIC_KEY_SIZE + TOKEN_SEED_SIZE,
+    FIXED_SIZE = 1 + HASH_SIZE + 8 + HASH_SIZE + PUBLIC_KEY_SIZE + TOKEN_SEED_SIZE + HASH_SIZE,
     ADDRESS_SIZE_MAX = 1 + 16 + 2,
     SIZE_MIN = FIXED_SIZE + 1 + CHECKSUM_SIZE,
     DECODED_SIZE_MAX = SIZE_MIN + LIMIT_ADDRESS_COUNT_MAX * ADDRESS_SIZE_MAX,
@@ -96,6 +96,7 @@ void token_encode(const struct token *token, struct buffer *out)
     buffer_add(&data, token->authority_head.b, HASH_SIZE);
     buffer_add(&data, token->inviter_key.b, PUBLIC_KEY_SIZE);
     buffer_add(&data, token->seed, TOKEN_SEED_SIZE);
+    buffer_add(&data, token->invite.b, HASH_SIZE);
     buffer_add_u8(&data, (uint8_t)token->address_count);
     for (size_t i = 0; i < token->address_count; i++) {
         const struct address *address = &token->addresses[i];
@@ -133,6 +134,7 @@ static enum shape read_contents(struct bytes data, struct token *token)
     reader_copy(&reader, token->authority_head.b, HASH_SIZE);
     reader_copy(&reader, token->inviter_key.b, PUBLIC_KEY_SIZE);
     reader_copy(&reader, token->seed, TOKEN_SEED_SIZE);
+    reader_copy(&reader, token->invite.b, HASH_SIZE);
     token->address_count = reader_u8(&reader);
     if (reader.failed)
         return SHAPE_SHORT;

@@ -2,7 +2,7 @@
 // trust.
 //
 //   version u8 | fleet id 32 | authority number u64 | authority head 32 | inviter's datagram key 32 |
-//   seed 32 | count u8 | count times {ip size u8 (4, 16), ip, port u16} | checksum 4
+//   seed 32 | invite id 32 | count u8 | count times {ip size u8 (4, 16), ip, port u16} | checksum 4
 // The checksum comes last in every version. It is the start of the BLAKE2b-256 of "katydid-token-1\0" and the
 // preceding bytes. The text form is Crockford base32 (no i, l, o, u), lower case, without padding. The
 // decoder also accepts upper case, whitespace, o for 0, and i or l for 1. The seed is a secret that lets its
@@ -36,6 +36,7 @@ struct token {
     struct hash authority_head;
     struct public_key inviter_key; // X25519 key with which the inviter must authenticate
     uint8_t seed[TOKEN_SEED_SIZE]; // seed of the token's signing key pair
+    struct hash invite;            // record id of the invite, to which the joining node binds its signature
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count; // at least one
 };

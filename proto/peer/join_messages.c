@@ -13,6 +13,7 @@ int join_request_decode(struct bytes body, struct join_request *ret)
     uint8_t is_chosen = reader_u8(&reader);
     reader_copy(&reader, request.by_token.b, sizeof request.by_token.b);
     reader_copy(&reader, request.by_node.b, sizeof request.by_node.b);
+    reader_copy(&reader, request.proof.b, sizeof request.proof.b);
     if (!reader_is_done(&reader) || is_chosen > 1 || !name_is_valid(name))
         return JOIN_MALFORMED;
     memcpy(request.name, name.data, name.size);
@@ -30,12 +31,13 @@ void join_request_encode(const struct join_request *request, struct buffer *out)
     buffer_add_u8(out, request->is_chosen);
     buffer_add(out, request->by_token.b, sizeof request->by_token.b);
     buffer_add(out, request->by_node.b, sizeof request->by_node.b);
+    buffer_add(out, request->proof.b, sizeof request->proof.b);
 }
 
 static struct buffer signed_bytes(const struct join_request *request, struct bytes stream_hash)
 {
     struct buffer bytes = {0};
-    buffer_add(&bytes, "katydid-join-1", sizeof "katydid-join-1");
+    buffer_add(&bytes, "katydid-join-request-1", sizeof "katydid-join-request-1");
     buffer_add(&bytes, stream_hash.data, stream_hash.size);
     buffer_add(&bytes, request->node_key.b, sizeof request->node_key.b);
     buffer_add(&bytes, request->runner_key.b, sizeof request->runner_key.b);

@@ -2,14 +2,15 @@
 // STREAM_JOIN stream.
 //
 //   new node -> inviter   REQUEST   node key 32 | runner key 32 | name | chosen 1 | token signature 64 |
-//                                   node signature 64
+//                                   node signature 64 | admission proof 64
 //   inviter -> new node   RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
 //                         ADMITTED  the admission's record id 32; ends the inviter's reply
 //                         REFUSED   an error message for the user
 //   new node -> inviter   KEYS      its keys record (kind 0x12), so that the fleet can reach it immediately;
 //                                   otherwise the node introduces itself over a stream later
-// Both signatures cover "katydid-join-1\0" | stream hash | both keys | name | chosen, so they cannot be
-// replayed on another connection.
+// The first two signatures cover "katydid-join-request-1\0" | stream hash | both keys | name | chosen, so
+// they cannot be replayed on another connection. The proof goes into the admission
+// (proto/record/admission_proof.h).
 #ifndef PROTO_PEER_JOIN_MESSAGES_H
 #define PROTO_PEER_JOIN_MESSAGES_H
 
@@ -35,6 +36,7 @@ struct join_request {
     bool is_chosen; // the user chose the name explicitly, so the new node may reuse a dead node's name
     struct signature by_token;
     struct signature by_node;
+    struct signature proof; // copied into the admission, where every node verifies it
 };
 
 int join_request_decode(struct bytes body, struct join_request *ret) WARN_UNUSED;

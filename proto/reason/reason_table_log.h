@@ -124,6 +124,9 @@
     ROW(FINDING_EXPELLED, OTHER, \
         "this node was expelled from its fleet and runs no jobs; to rejoin, run `katydid invite` on " \
         "another node, then `katydid join --anew -` here") \
+    ROW(FINDING_NOT_MEMBER, OTHER, \
+        "this node is not a member of its fleet, because its admission is no longer valid; to rejoin, run " \
+        "`katydid invite` on another node, then `katydid join --anew -` here") \
     ROW(FINDING_IS_CLONE, OTHER, \
         "this is a clone of node {node} at {address} and runs no jobs; to make it a separate node, run " \
         "`katydid invite` on another node, then `katydid join --anew -` here") \
@@ -172,6 +175,12 @@
     ROW(FINDING_DUPLICATE_NAME, OTHER, \
         "two nodes are named {node}: jobs pinned to that name run on the newer one; to remove the older " \
         "one, run `katydid expel {id}`") \
+    ROW(FINDING_NAME_CONTESTED, OTHER, \
+        "two nodes are named {node}: node {id} was invited by a restricted key and runs no jobs pinned to " \
+        "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
+    ROW(FINDING_INVITE_REUSED, OTHER, \
+        "node {inviter} admitted both {node} and {other} for one use of an invite, so it may be " \
+        "compromised; remove any node that you do not know with `katydid expel NODE`") \
     ROW(FINDING_ZONE_DATA_DIFFERS, OTHER, \
         "time zone data differs for {zone} from that of node {node}: {here} here, {there} there; jobs " \
         "follow the rules on {counting}|; update tzdata on all nodes") \

@@ -162,10 +162,10 @@ static const struct codec_field ADMISSION_FIELDS[] = {
     CODEC_NUMBER(2, struct admission, use, 0, LIMIT_MEMBER_COUNT_MAX - 1),
     CODEC_ID(3, struct admission, node_key),
     CODEC_NAME(4, struct admission, name),
-    CODEC_ID(5, struct admission, salt),
-    CODEC_NUMBER(6, struct admission, weight, 0, LIMIT_WEIGHT_MAX),
     CODEC_INSTANT(7, struct admission, at_ms),
     CODEC_ID(8, struct admission, runner_key),
+    CODEC_ID(400, struct admission, proof),
+    CODEC_NAME_OR_EMPTY(401, struct admission, requested_name),
 };
 static const struct codec_record ADMISSION = {
     AUTHORITY_RECORD(ADMISSION_FIELDS, struct admission, admission)};
@@ -204,7 +204,8 @@ static const struct codec_field NODE_FIELDS[] = {
     CODEC_ANY(11, struct node_record, is_purged),
     CODEC_ID(12, struct node_record, runner_key),
 };
-static const struct codec_record NODE = {AUTHORITY_RECORD(NODE_FIELDS, struct node_record, node_record),
-                                         .read = node_record_check};
+static const struct codec_record NODE = {
+    CODEC_ROWS(NODE_FIELDS, struct node_record), .descriptor = &katydid__authority__node_record__descriptor,
+    .is_exact = true, .body_max = LIMIT_NODE_RECORD_SIZE_MAX, .read = node_record_check};
 
 CODEC_FUNCTIONS(node_record, struct node_record, NODE);

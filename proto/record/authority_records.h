@@ -74,7 +74,8 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
         const struct record_prefix *keep;
         size_t keep_count; // <= LIMIT_KEEP_COUNT_MAX
         // The `keep` list continues in the next entry of the authority log; the revocation takes effect only
-        // with its last entry
+        // with its last entry. If that entry is a grant to the same key, nothing is revoked, and the list
+        // names the records that stay valid although the grant no longer covers them.
         bool more;
     } revoke;
     struct { // AUTHORITY_VOTERS
@@ -109,10 +110,10 @@ struct admission { // envelope kind 0x11, signed by the inviting node
     uint32_t use; // which use of the invite this is, 0..uses-1
     struct public_key node_key;
     char name[NAME_SIZE];
-    uint8_t salt[16];
-    uint32_t weight; // <= LIMIT_WEIGHT_MAX
     int64_t at_ms;
     struct public_key runner_key; // X25519; secrets are sealed to it
+    struct signature proof;       // made by the joining node with the token's key (record/admission_proof.h)
+    char requested_name[NAME_SIZE]; // the name that `proof` covers if the invite dictates `name`, else ""
 };
 
 struct node_keys {                  // envelope kind 0x12, signed by the node

@@ -15,8 +15,9 @@ size_t envelope_body_max(uint8_t kind)
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:
-    case ENVELOPE_NODE:
         return LIMIT_AUTHORITY_SIZE_MAX;
+    case ENVELOPE_NODE:
+        return LIMIT_NODE_RECORD_SIZE_MAX;
     case ENVELOPE_DEFINITION:
         return LIMIT_DEFINITION_SIZE_MAX;
     case ENVELOPE_ALIVE: // Membership records are kept small enough to fit in a gossip packet.

@@ -5,6 +5,7 @@
 // key through an authorized invite for its token.
 #include "node/cli/setup/join_verify.h"
 #include "proto/peer/join_messages.h"
+#include "proto/record/admission_proof.h"
 #include "proto/record/record_batch_framing.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -77,6 +78,20 @@ static void check_request(struct bytes body)
     buffer_deinit(&again);
 }
 
+// If `body` is a well-formed admission, returns it with a valid proof, which a fuzzer could not find.
+static struct bytes add_proof(struct bytes body, struct buffer *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct admission admission;
+    struct envelope_signer holder;
+    if (admission_decode(body, &arena, &admission) != 0)
+        return body;
+    envelope_keypair(token.seed, &holder.key, &holder.secret);
+    admission.proof = admission_proof_sign(&admission, &holder.secret);
+    admission_encode(&admission, out);
+    return buffer_view(out);
+}
+
 // Signs the records in `script`, {signer u8 | kind u8 | size u16 | body}*. Returns the id of the last
 // admission.
 static struct record_id read_records(struct bytes script, struct buffer *parcel)
@@ -88,6 +103,9 @@ static struct record_id read_records(struct bytes script, struct buffer *parcel)
         const struct envelope_signer *signer = &signers[reader_u8(&reader) % SIGNER_COUNT];
         enum envelope_kind kind = (enum envelope_kind)reader_u8(&reader);
         struct bytes body = reader_bytes(&reader, reader_u16(&reader));
+        CLEANUP(buffer_deinit) struct buffer proved = {0};
+        if (kind == ENVELOPE_ADMISSION)
+            body = add_proof(body, &proved);
         struct record_id id = envelope_sign(signer, kind, body, &envelope);
         if (kind == ENVELOPE_ADMISSION)
             admission = id;

@@ -162,10 +162,20 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
         .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
     RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
     if (permission_check(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
-        return print_failure(
-            "operator %s may invite or change only nodes that have the labels listed in its grant",
-            signer->operator_->name);
+        return print_failure("operator %s may invite only nodes that have the labels listed in its grant",
+                             signer->operator_->name);
     return COMMAND_DONE;
+}
+
+int nodes_check_unrestricted(const struct session *session)
+{
+    const struct authority_log_operator *operator_ = session->signer.operator_;
+    if (!scope_is_unrestricted(&operator_->grants[operator_->grant_count - 1].scope))
+        return print_failure("the key of %s is restricted, and only a key without restrictions may label, "
+                             "replace, restore or expel a node; "
+                             "choose one from `katydid key list` with --operator FILE",
+                             operator_->name);
+    return sign_check(&session->signer, SCOPE_INVITE, NULL, NULL);
 }
 
 struct node_record nodes_record(const struct session *session, const struct directory_node *node)
@@ -196,14 +206,12 @@ int nodes_expel(const struct session *session, const struct directory_node *node
 {
     struct node_record record = nodes_record(session, node);
     CLEANUP(buffer_deinit) struct buffer kept = {0};
-    const struct tree *records = &session->directory.records;
-    for (const struct directory_record *admission = tree_find_first(records); admission;
-         admission = tree_find_after(records, &admission->id))
-        if (admission->kind == ENVELOPE_ADMISSION && node_id_equal(&admission->signer, &node->id))
-            buffer_add(&kept, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
+    // Only the admissions in effect are listed, so the node cannot overflow the list by signing copies of one
+    for (const struct directory_node *other = NULL; (other = directory_next(&session->directory, other));)
+        if (other->admission && node_id_equal(&other->admission->signer, &node->id))
+            buffer_add(&kept, other->admission->id.hash.b, AUTHORITY_KEPT_SIZE);
     if (kept.size > (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE)
-        return print_failure("%s admitted more than %d nodes, too many for one record; revoke its key with "
-                             "the root key instead",
+        return print_failure("%s cannot be expelled: it admitted more than %d nodes, too many for one record",
                              node->name, LIMIT_KEPT_COUNT_MAX);
     record.is_expelled = true;
     record.is_purged = is_purged;

@@ -24,8 +24,11 @@ int nodes_load(struct session *session) WARN_UNUSED;
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
-// Checks that the operator has permission to invite or change a node that has these labels.
+// Checks that the operator has permission to invite a node that has these labels.
 int nodes_check_scope(const struct session *session, const struct labels *labels) WARN_UNUSED;
+// Checks that the operator's key has no restrictions, which it needs to label, replace, restore or expel a
+// node.
+int nodes_check_unrestricted(const struct session *session) WARN_UNUSED;
 
 // Returns a copy of the node's current record with the next serial number, ready to be modified and signed.
 // The copy points into `node`.

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/peer/message.h"
+#include "proto/record/admission_proof.h"
 #include "proto/record/record_batch_framing.h"
 
 void join_client_init(struct join_client *client, const struct join_client_options *options)
@@ -47,6 +48,11 @@ static void request(struct join_client *client)
     CLEANUP(buffer_deinit) struct buffer body = {0};
     envelope_keypair(client->options.token->seed, &token_key, &token_secret);
     memcpy(request.name, client->options.name, strlen(client->options.name) + 1);
+    struct admission admission = {.invite = client->options.token->invite,
+                                  .node_key = request.node_key,
+                                  .runner_key = request.runner_key};
+    memcpy(admission.name, request.name, sizeof admission.name);
+    request.proof = admission_proof_sign(&admission, &token_secret);
     join_request_sign(&request, stream_hash(&client->stream), &token_secret, &node.secret);
     join_request_encode(&request, &body);
     int outcome = stream_send(&client->stream, JOIN_REQUEST, buffer_view(&body));

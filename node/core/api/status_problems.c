@@ -143,10 +143,50 @@ static void compare_names(const struct api *api, struct found *found)
     for (size_t i = 1; i < count; i++) {
         if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
             continue;
-        hex_encode(nodes[nodes[i - 1]->has_lost_name ? i - 1 : i]->id.b, NODE_ID_SIZE, id);
+        const struct directory_node *loser = nodes[nodes[i - 1]->has_lost_name ? i - 1 : i];
+        hex_encode(loser->id.b, NODE_ID_SIZE, id);
         id[8] = 0;
-        add_problem(found, about(CONTROL_OF_NODE, nodes[i]->name),
-                    reason_make(REASON_FINDING_DUPLICATE_NAME, nodes[i]->name, id));
+        if (!loser->has_weak_name)
+            add_problem(found, about(CONTROL_OF_NODE, loser->name),
+                        reason_make(REASON_FINDING_DUPLICATE_NAME, loser->name, id));
+    }
+    free(nodes);
+}
+
+static int compare_use(const void *left, const void *right)
+{
+    const struct directory_node *const *a = left, *const *b = right;
+    const struct admission *one = &(*a)->admission->body.admission, *other = &(*b)->admission->body.admission;
+    int order = memcmp(&one->invite, &other->invite, sizeof one->invite);
+    return order ? order : (one->use > other->use) - (one->use < other->use);
+}
+
+// Reports admissions that an honest inviter does not sign: for a name that a restricted key may not take, or
+// for a use of an invite that another node has consumed. The nodes need not be online.
+static void check_admissions(const struct api *api, struct found *found)
+{
+    const struct directory_node **nodes = NULL;
+    size_t count = 0, capacity = 0;
+    char id[2 * NODE_ID_SIZE + 1];
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
+        if (!node->admission || node->is_revoked)
+            continue;
+        *APPEND(nodes, count, capacity) = node;
+        if (!node->has_weak_name || !node->has_lost_name)
+            continue;
+        hex_encode(node->id.b, NODE_ID_SIZE, id);
+        id[8] = 0;
+        add_problem(found, about(CONTROL_OF_NODE, node->name),
+                    reason_make(REASON_FINDING_NAME_CONTESTED, node->name, id));
+    }
+    if (count)
+        qsort(nodes, count, sizeof(const struct directory_node *), compare_use);
+    for (size_t i = 1; i < count; i++) {
+        if (compare_use(&nodes[i - 1], &nodes[i]) != 0)
+            continue;
+        const char *inviter = fleet_node_name(api->fleet, &nodes[i]->admission->signer);
+        add_problem(found, about(CONTROL_OF_NODE, inviter),
+                    reason_make(REASON_FINDING_INVITE_REUSED, inviter, nodes[i - 1]->name, nodes[i]->name));
     }
     free(nodes);
 }
@@ -202,7 +242,7 @@ static void find_key_problems(const struct api *api, struct found *found)
 }
 
 // Reports a problem and returns true if this node was expelled from the fleet, or is inactive because it is a
-// clone of another node. No other problem matters in that case.
+// clone of another node. No other problem matters in that case. Also reports a node that lost its admission.
 static bool find_excluded(const struct api *api, struct found *found)
 {
     char address[ADDRESS_TEXT_SIZE];
@@ -214,6 +254,8 @@ static bool find_excluded(const struct api *api, struct found *found)
             found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
             reason_make(REASON_FINDING_IS_CLONE, fleet_node_name(api->fleet, &api->self->id), address));
     }
+    if (!directory_find(&api->self->directory, &api->self->id))
+        add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_NOT_MEMBER));
     return fleet_is_out(api->fleet);
 }
 
@@ -466,6 +508,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
     compare_names(api, &found);
+    check_admissions(api, &found);
     find_clones(api, &found);
     if (api->self->authority.has_fork)
         add_problem(&found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));

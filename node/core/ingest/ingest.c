@@ -115,13 +115,7 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
 static void apply_purge(struct ingest *ingest, const struct record_id *id)
 {
     const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
-    if (!record || record->kind != ENVELOPE_NODE)
-        return;
-    // Ask the directory whether the node is purged, rather than looking at this record alone. A record that
-    // only changes the node's labels can bring the node into the scope of an operator who ordered a purge
-    // earlier.
-    const struct directory_node *node = directory_find(&ingest->self->directory, &record->subject);
-    if (!node || !node->is_purged)
+    if (!record || record->kind != ENVELOPE_NODE || !record->body.node.is_purged)
         return;
     const struct effect_write write = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};

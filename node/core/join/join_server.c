@@ -7,7 +7,6 @@
 #include "crdt/record_queue.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "gossip/random.h"
 #include "node/calendar/instant.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
@@ -21,6 +20,7 @@
 #include "proto/peer/invite_token.h"
 #include "proto/peer/join_messages.h"
 #include "proto/peer/message.h"
+#include "proto/record/admission_proof.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/signed_envelope.h"
 
@@ -28,7 +28,6 @@
 #include <string.h>
 
 enum {
-    NEW_NODE_WEIGHT = 100,
     SENT_MEMBERS_MAX = 16,
     BATCH_BYTES = 48 * 1024,
     // Directory bytes sent to a joining node, enough for about 600 nodes; its agent fetches the rest later
@@ -73,20 +72,30 @@ static bool refuse(struct ingest *ingest, struct link *link, const char *format,
     return stream_send(&link->stream, JOIN_REFUSED, bytes_of_text(text)) == 0;
 }
 
-// Signs an admission record, ingests it and gossips it. Returns false if it was rejected.
-static bool admit(struct ingest *ingest, const struct directory_record *invite,
-                  const struct join_request *request, uint32_t use, struct ingest_result *ret_result)
+// Returns the unsigned admission for a join request. A node name set in the invite overrides the requested
+// one.
+static struct admission admission_of(const struct directory_record *invite,
+                                     const struct join_request *request, uint32_t use, int64_t wall_ms)
 {
     struct admission admission = {.invite = invite->id.hash,
                                   .use = use,
                                   .node_key = request->node_key,
                                   .runner_key = request->runner_key,
-                                  .weight = NEW_NODE_WEIGHT,
-                                  .at_ms = ingest->self->wall_ms};
-    memcpy(admission.name, request->name, sizeof admission.name);
-    random_fill(&ingest->self->random, admission.salt, sizeof admission.salt);
+                                  .proof = request->proof,
+                                  .at_ms = wall_ms};
+    const char *pattern = invite->body.invite.name_pattern;
+    const bool is_dictated = !strchr(pattern, '*');
+    snprintf(admission.name, sizeof admission.name, "%s", is_dictated ? pattern : request->name);
+    if (is_dictated)
+        memcpy(admission.requested_name, request->name, sizeof admission.requested_name);
+    return admission;
+}
+
+// Signs an admission record, ingests it and gossips it. Returns false if it was rejected.
+static bool admit(struct ingest *ingest, const struct admission *admission, struct ingest_result *ret_result)
+{
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
-    admission_encode(&admission, &body);
+    admission_encode(admission, &body);
     envelope_sign(&ingest->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
     int outcome = ingest_record(ingest, buffer_view(&envelope), INGEST_JOINING, ret_result);
     if (outcome == 0)
@@ -105,16 +114,19 @@ static bool refuse_used(struct ingest *ingest, struct link *link, const struct i
 
 // Refuses the join request if the node name that it asks for is taken. Names of nodes that left or were
 // expelled are free. A dead node's name is reused only if explicitly requested. The new node then keeps the
-// name, and the jobs pinned to that name, even if the old node comes back online.
-static bool is_name_refused(struct ingest *ingest, struct link *link, const struct join_request *request)
+// name, and the jobs pinned to that name, even if the old node comes back online. With the invite of a
+// restricted key, only the names of expelled nodes are free.
+static bool is_name_refused(struct ingest *ingest, struct link *link, const struct directory_record *invite,
+                            const struct admission *admission, bool is_chosen)
 {
-    struct node_id by = node_id_of(&request->node_key);
+    const struct node_id by = node_id_of(&admission->node_key);
+    const bool may_reuse = directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
-        if (strcmp(node->name, request->name) != 0 || node_id_equal(&node->id, &by) || state == FLEET_LEFT ||
-            (state == FLEET_DEAD && request->is_chosen))
+        if (strcmp(node->name, admission->name) != 0 || node_id_equal(&node->id, &by) || node->is_revoked ||
+            (may_reuse && (state == FLEET_LEFT || (state == FLEET_DEAD && is_chosen))))
             continue;
-        if (state == FLEET_DEAD)
+        if (may_reuse && state == FLEET_DEAD)
             (void)refuse(
                 ingest, link,
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
@@ -127,13 +139,10 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
     return false;
 }
 
-// Applies the invite's options to a join request. A node name set in the invite overrides the requested one.
 // An invite to replace a node expels that node, which frees its name.
-static void apply_invite(struct ingest *ingest, const struct invite *invite, struct join_request *request)
+static void expel_replaced(struct ingest *ingest, const struct invite *invite)
 {
     struct ingest_result result;
-    if (!strchr(invite->name_pattern, '*'))
-        snprintf(request->name, sizeof request->name, "%s", invite->name_pattern);
     if (invite->expels.size && ingest_record(ingest, invite->expels, INGEST_JOINING, &result) == 0)
         fleet_spread(ingest->fleet, &result.id, invite->expels, NULL);
 }
@@ -179,10 +188,13 @@ static bool handle_request(struct ingest *ingest, struct link *link, struct byte
     } else {
         if (is_token_refused(ingest, link, &invite->body.invite, &uses))
             return true;
-        apply_invite(ingest, &invite->body.invite, &request);
-        if (is_name_refused(ingest, link, &request))
+        const struct admission admission = admission_of(invite, &request, uses.next, ingest->self->wall_ms);
+        if (!admission_proof_verify(&admission, &invite->body.invite))
+            return refuse(ingest, link, "the request is not signed by the token's key");
+        expel_replaced(ingest, &invite->body.invite);
+        if (is_name_refused(ingest, link, invite, &admission, request.is_chosen))
             return true;
-        if (!admit(ingest, invite, &request, uses.next, &result))
+        if (!admit(ingest, &admission, &result))
             return refuse(ingest, link, "this node was not admitted: %s", result.text);
         session.admission = result.id;
     }

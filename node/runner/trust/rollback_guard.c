@@ -156,22 +156,31 @@ bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms)
     return false;
 }
 
-static bool is_void(const struct authority_log *log, const struct rollback_signed *by)
+// Selects the records that a change of the authority log has invalidated.
+struct invalidation {
+    const struct authority_log *log;
+    const struct authority_log_operator *narrowed; // the operator whose scope has just changed, or NULL
+};
+
+static bool is_void(const struct invalidation *change, const struct rollback_signed *by)
 {
-    return permission_is_void(log, &by->signer, &by->id);
+    const struct authority_log_operator *narrowed = change->narrowed;
+    if (narrowed && node_id_equal(&narrowed->id, &by->signer))
+        return !authority_log_keeps(&narrowed->grants[narrowed->grant_count - 1].kept, &by->id);
+    return permission_is_void(change->log, &by->signer, &by->id);
 }
 
 struct drop_filter { // Selects the pauses and resumes to remove. A field that is zero selects nothing.
     uint64_t before_incarnation;
     const struct hash *pause;        // remove the pause with this id, and the resumes that end it
-    const struct authority_log *log; // remove the records that a revocation in this log has invalidated
+    const struct invalidation *change; // remove the records that this change has invalidated
 };
 
 static bool is_dropped(const struct drop_filter *filter, uint64_t incarnation, const struct hash *pause,
                        const struct rollback_signed *by)
 {
     return incarnation < filter->before_incarnation || (filter->pause && hash_equal(pause, filter->pause)) ||
-           (filter->log && is_void(filter->log, by));
+           (filter->change && is_void(filter->change, by));
 }
 
 // Removes the pauses and resumes that match the filter. Returns true if any were removed.
@@ -453,14 +462,14 @@ int rollback_pause(struct rollback_guard *guard, const struct pause *pause, cons
 // --- applying revocations ---
 
 static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
-                    const struct authority_log *log)
+                    const struct invalidation *change)
 {
-    bool changed = drop(entry, (struct drop_filter){.log = log});
-    if (entry->definition.incarnation && is_void(log, &entry->definition.by)) {
+    bool changed = drop(entry, (struct drop_filter){.change = change});
+    if (entry->definition.incarnation && is_void(change, &entry->definition.by)) {
         set_definition(guard, entry, &(struct rollback_definition){0});
         changed = true;
     }
-    if (entry->deleted.incarnation && is_void(log, &entry->deleted.by)) {
+    if (entry->deleted.incarnation && is_void(change, &entry->deleted.by)) {
         // The key that signed the job's deletion was revoked, so undo the deletion. Jobs of this name that
         // are older than the current definition still count as deleted.
         uint64_t before = entry->definition.incarnation ? entry->definition.incarnation - 1 : 0;
@@ -470,11 +479,28 @@ static bool recheck(struct rollback_guard *guard, struct rollback_entry *entry,
     return changed;
 }
 
-int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log)
+static int recheck_all(struct rollback_guard *guard, const struct invalidation *change)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < guard->slot_count; i++)
-        if (guard->slots[i] && recheck(guard, guard->slots[i], log))
+        if (guard->slots[i] && recheck(guard, guard->slots[i], change))
             r = append(&guard->log, guard->slots[i]);
     return r;
+}
+
+int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log)
+{
+    return recheck_all(guard, &(struct invalidation){.log = log});
+}
+
+int rollback_narrow(struct rollback_guard *guard, const struct authority_log *log)
+{
+    const struct authority_entry *head = &log->chain[log->chain_count - 1]->entry;
+    if (head->change != AUTHORITY_OPERATOR)
+        return 0;
+    const struct node_id id = node_id_of(&head->operator_.key);
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, &id);
+    if (!operator_->grants[operator_->grant_count - 1].has_kept)
+        return 0;
+    return recheck_all(guard, &(struct invalidation){log, operator_});
 }

@@ -99,6 +99,9 @@ int rollback_pause(struct rollback_guard *guard, const struct pause *pause,
 // Removes the records that are no longer valid because the authority log has revoked their signer. Returns 0
 // or -errno.
 int rollback_recheck(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
+// Call once when the log has a new head. If that entry changes an operator's scope, forgets the operator's
+// records that it does not list, because the job table may have dropped them. Returns 0 or -errno.
+int rollback_narrow(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
 int rollback_sync(struct rollback_guard *guard) WARN_UNUSED;
 

@@ -59,8 +59,10 @@ static const struct {
     int argument_count_min;
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
-    {"sign", 7, attacker_sign},     {"put", 2, attacker_put},       {"push", 3, attacker_push},
-    {"runner", 2, attacker_runner}, {"pester", 4, attacker_pester}, {"sign-needs", 7, attacker_sign_needs},
+    {"sign", 7, attacker_sign},           {"put", 2, attacker_put},
+    {"push", 3, attacker_push},           {"runner", 2, attacker_runner},
+    {"pester", 4, attacker_pester},       {"sign-needs", 7, attacker_sign_needs},
+    {"sign-node", 6, attacker_sign_node}, {"sign-admission", 5, attacker_sign_admission},
 };
 
 int main(int argc, char **argv)

@@ -38,6 +38,13 @@ int attacker_sign(int argc, char **argv);
 // `sign-needs FILE SIGNER NUMBER JOB USER FEATURE NODE`: writes a weekly job as a later version would. The
 // job needs FEATURE and may run on any node but NODE.
 int attacker_sign_needs(int argc, char **argv);
+// `sign-node FILE SIGNER NUMBER DIR NAME SITE [expel]`: writes a node record that gives the node in DIR a
+// name and the label site=SITE, or expels it.
+int attacker_sign_node(int argc, char **argv);
+// `sign-admission FILE DIR TOKEN NAME KEY`: writes an admission by the node in DIR for the first use of the
+// invite of TOKEN, for a new node key. The proof is made with the token if KEY is `token`, and else with the
+// node key.
+int attacker_sign_admission(int argc, char **argv);
 // `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
 int attacker_put(int argc, char **argv);
 // `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until

@@ -1,4 +1,4 @@
-// attacker_sign.c - uses real keys to sign job definitions that the keys are not authorized to sign.
+// attacker_sign.c - uses real keys to sign records that the keys are not authorized to sign.
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,8 @@
 #include "node/cli/keys/keystore.h"
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_keys.h"
+#include "proto/peer/invite_token.h"
+#include "proto/record/admission_proof.h"
 #include "proto/record/definition.h"
 #include "tests/real/attacker/attacker.h"
 
@@ -74,6 +76,49 @@ static void write_record(const char *path, const struct buffer *record)
     FILE *file = fopen(path, "wb");
     if (!file || fwrite(record->data, 1, record->size, file) != record->size || fclose(file) != 0)
         attacker_fail("cannot write %s", path);
+}
+
+int attacker_sign_node(int argc, char **argv)
+{
+    const struct envelope_signer signer = signer_of(argv[1]);
+    struct label site = {.key = "site"};
+    struct node_record record = {.node_key = signer_of(argv[3]).key,
+                                 .labels = {&site, 1},
+                                 .weight = 100,
+                                 .serial = (uint64_t)clock_wall_ms(),
+                                 .authority_number = strtoull(argv[2], NULL, 10),
+                                 .is_expelled = argc > 6};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    snprintf(record.name, sizeof record.name, "%s", argv[4]);
+    snprintf(site.value, sizeof site.value, "%s", argv[5]);
+    node_record_encode(&record, &body);
+    envelope_sign(&signer, ENVELOPE_NODE, buffer_view(&body), &envelope);
+    write_record(argv[0], &envelope);
+    return 0;
+}
+
+int attacker_sign_admission(int argc, char **argv)
+{
+    (void)argc;
+    const struct envelope_signer inviter = signer_of(argv[1]);
+    struct envelope_signer holder, planted;
+    struct token token;
+    size_t position;
+    uint8_t seed[TOKEN_SEED_SIZE];
+    if (token_decode(bytes_of_text(argv[2]), &token, &position) != 0)
+        attacker_fail("invalid token");
+    clock_entropy(seed, sizeof seed);
+    envelope_keypair(seed, &planted.key, &planted.secret);
+    envelope_keypair(token.seed, &holder.key, &holder.secret);
+    struct admission admission = {.invite = token.invite, .node_key = planted.key, .at_ms = clock_wall_ms()};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    snprintf(admission.name, sizeof admission.name, "%s", argv[3]);
+    admission.proof =
+        admission_proof_sign(&admission, strcmp(argv[4], "token") == 0 ? &holder.secret : &inviter.secret);
+    admission_encode(&admission, &body);
+    envelope_sign(&inviter, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
+    write_record(argv[0], &envelope);
+    return 0;
 }
 
 int attacker_sign_needs(int argc, char **argv)

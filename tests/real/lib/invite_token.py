@@ -4,7 +4,7 @@ import ipaddress
 import struct
 
 ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz"
-FIXED = 1 + 32 + 8 + 32 + 32 + 32  # version, fleet id, authority log number and head, datagram key, seed
+FIXED = 1 + 32 + 8 + 32 + 32 + 32 + 32  # version, fleet id, authority log number and head, datagram key, seed, invite id
 
 
 def _decode(text):

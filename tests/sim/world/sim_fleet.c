@@ -1,5 +1,6 @@
 #include "tests/sim/world/sim_fleet.h"
 
+#include "proto/record/admission_proof.h"
 #include "proto/record/authority_records.h"
 #include "tests/unit/support/support_records.h"
 
@@ -84,7 +85,8 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
                             struct sim_record out[2])
 {
     const struct envelope_signer first = support_signer(&fleet->id, SIM_FLEET_FIRST_SEED);
-    const struct public_key key = support_signer(&fleet->id, (uint8_t)(SIM_FLEET_FIRST_SEED + node)).key;
+    const struct envelope_signer joiner = support_signer(&fleet->id, (uint8_t)(SIM_FLEET_FIRST_SEED + node));
+    const struct public_key key = joiner.key; // also serves as the token's key
     struct label labels[] = {{"all", "yes"}, {"number", ""}};
     snprintf(labels[1].value, sizeof labels[1].value, "%zu", node + 1);
     const struct invite invite = {.token_key = key,
@@ -94,14 +96,14 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
                                   .expires_ms = at_ms + 3600 * 1000,
                                   .name_pattern = "*",
                                   .authority_number = 1};
-    struct admission admission = {.node_key = key, .weight = 100, .at_ms = at_ms};
+    struct admission admission = {.node_key = key, .at_ms = at_ms};
     struct buffer body = {0};
     out[0] = out[1] = (struct sim_record){0};
     invite_encode(&invite, &body);
     out[0].id = envelope_sign(&fleet->operator_, ENVELOPE_INVITE, buffer_view(&body), &out[0].envelope);
     admission.invite = out[0].id.hash;
     snprintf(admission.name, sizeof admission.name, "n%zu", node + 1);
-    memset(admission.salt, (int)(node + 1), sizeof admission.salt);
+    admission.proof = admission_proof_sign(&admission, &joiner.secret);
     buffer_clear(&body);
     admission_encode(&admission, &body);
     out[1].id = envelope_sign(&first, ENVELOPE_ADMISSION, buffer_view(&body), &out[1].envelope);

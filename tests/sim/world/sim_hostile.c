@@ -12,6 +12,8 @@
 
 static size_t size_max(uint8_t kind) // body size limit, as in proto/record/signed_envelope.c
 {
+    if (kind == ENVELOPE_NODE)
+        return LIMIT_NODE_RECORD_SIZE_MAX;
     if (kind < 0x20)
         return LIMIT_AUTHORITY_SIZE_MAX;
     if (kind == ENVELOPE_DEFINITION)

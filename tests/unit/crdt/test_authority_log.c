@@ -229,8 +229,10 @@ static void multipart_revocation_applies_after_its_last_part(void **state)
     revoke_keeping(&trust, SUPPORT_ALICE, &keep[2], 1, false);
     assert_null(revocation_of(&trust.log, SUPPORT_BOB));
     const struct authority_log_revocation *revocation = revocation_of(&trust.log, SUPPORT_ALICE);
-    assert_false(authority_log_keeps(revocation, &records[0])); // this record was listed for another key
-    assert_true(authority_log_keeps(revocation, &records[1]) && authority_log_keeps(revocation, &records[2]));
+    assert_false(
+        authority_log_keeps(&revocation->kept, &records[0])); // this record was listed for another key
+    assert_true(authority_log_keeps(&revocation->kept, &records[1]) &&
+                authority_log_keeps(&revocation->kept, &records[2]));
     support_trust_deinit(&trust);
 }
 
@@ -244,15 +246,16 @@ static void repeated_revocations_intersect_kept_records(void **state)
     const struct record_prefix keep[] = {support_prefix(&records[1]), support_prefix(&records[0])};
     revoke_keeping(&trust, SUPPORT_ALICE, keep, 2, false);
     const struct authority_log_revocation *revocation = revocation_of(&trust.log, SUPPORT_ALICE);
-    assert_true(authority_log_keeps(revocation, &records[0]) && authority_log_keeps(revocation, &records[1]));
-    assert_false(authority_log_keeps(revocation, &records[2]));
+    assert_true(authority_log_keeps(&revocation->kept, &records[0]) &&
+                authority_log_keeps(&revocation->kept, &records[1]));
+    assert_false(authority_log_keeps(&revocation->kept, &records[2]));
     const struct record_prefix others[] = {support_prefix(&records[1]), support_prefix(&records[2])};
     revoke_keeping(&trust, SUPPORT_ALICE, others, 2, false);
     revocation = revocation_of(&trust.log, SUPPORT_ALICE);
     // Only records listed by both revocations stay valid
-    assert_true(authority_log_keeps(revocation, &records[1]));
-    assert_false(authority_log_keeps(revocation, &records[0]) ||
-                 authority_log_keeps(revocation, &records[2]));
+    assert_true(authority_log_keeps(&revocation->kept, &records[1]));
+    assert_false(authority_log_keeps(&revocation->kept, &records[0]) ||
+                 authority_log_keeps(&revocation->kept, &records[2]));
     support_trust_entry(&trust, support_revoke(SUPPORT_NODE, 70), NULL);
     struct envelope_signer signer = support_signer(NULL, SUPPORT_NODE);
     struct node_id node = node_id_of(&signer.key);

@@ -4,7 +4,9 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -22,7 +24,7 @@ static struct support_envelope first_node;
 static struct invite an_invite(uint8_t inviter)
 {
     return (struct invite){
-        .token_key = support_signer(NULL, 200).key,
+        .token_key = support_signer(NULL, SUPPORT_TOKEN).key,
         .inviter = support_id(inviter),
         .labels = berlin,
         .uses = 2,
@@ -34,16 +36,13 @@ static struct invite an_invite(uint8_t inviter)
 
 static struct admission an_admission(const struct support_envelope *invite, uint32_t use, uint8_t node)
 {
-    struct admission admission = {
+    return (struct admission){
         .invite = invite->id.hash,
         .use = use,
         .node_key = support_signer(NULL, node).key,
         .name = "gateway",
-        .weight = 100,
         .at_ms = SUPPORT_WALL_MS,
     };
-    admission.salt[0] = node;
-    return admission;
 }
 
 static int add(const struct support_envelope *envelope)
@@ -175,15 +174,14 @@ static void only_listed_admissions_survive_expulsion(void **state)
         support_envelope_deinit(&records[i]);
 }
 
-static void expulsion_needs_scope_over_the_node(void **state)
+static void expulsion_needs_an_unrestricted_key(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
-    // The first node is labelled Munich, outside Carol's scope, so her record is stored but has no effect.
-    assert_int_equal(submit(sign_expulsion(&carol, FIRST, NULL)), 0);
+    assert_int_equal(submit(sign_expulsion(&carol, FIRST, NULL)), DIRECTORY_OUT_OF_SCOPE);
     assert_false(node(FIRST)->is_expelled);
     assert_false(node(FIRST)->is_revoked);
 }
@@ -207,15 +205,68 @@ static void newer_node_wins_a_duplicate_name(void **state)
     support_envelope_deinit(&envelope);
 }
 
+static void restricted_invite_never_wins_a_name(void **state)
+{
+    (void)state;
+    struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
+    struct scope scope = support_scope_all();
+    support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
+    scope.labels = berlin;
+    support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
+    struct invite invite = an_invite(FIRST);
+    invite.authority_number = 3; // backdated to when Carol had no restrictions
+    struct support_envelope full = invited(&invite), restricted = support_sign_invite(&carol, &invite);
+    assert_int_equal(add(&restricted), 0);
+    struct admission holder = an_admission(&full, 0, SECOND), late = an_admission(&restricted, 0, THIRD),
+                     early = an_admission(&restricted, 1, FOURTH);
+    late.at_ms++;
+    early.at_ms--;
+    assert_int_equal(submit(support_sign_admission(&first, &late)), 0);
+    directory_resolve_names(&directory);
+    assert_false(node(THIRD)->has_lost_name);
+    assert_int_equal(submit(support_sign_admission(&first, &early)), 0);
+    directory_resolve_names(&directory);
+    assert_true(node(THIRD)->has_lost_name && node(FOURTH)->has_lost_name);
+    assert_int_equal(submit(support_sign_admission(&first, &holder)), 0);
+    directory_resolve_names(&directory);
+    assert_true(node(THIRD)->has_lost_name && node(FOURTH)->has_lost_name);
+    assert_false(node(SECOND)->has_lost_name);
+    support_envelope_deinit(&full);
+    support_envelope_deinit(&restricted);
+}
+
+static void largest_expulsion_fits_in_a_record(void **state)
+{
+    (void)state;
+    static const uint8_t kept[LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE];
+    struct label items[LIMIT_LABEL_COUNT_MAX] = {0};
+    for (size_t i = 0; i < COUNT_OF(items); i++) {
+        snprintf(items[i].key, NAME_SIZE, "k%0*zu", LIMIT_NAME_SIZE_MAX - 1, i % 100);
+        memset(items[i].value, 'v', LIMIT_NAME_SIZE_MAX);
+    }
+    const struct node_record record = {.node_key = first.key,
+                                       .name = "first",
+                                       .labels = {items, COUNT_OF(items)},
+                                       .serial = 2,
+                                       .authority_number = 2,
+                                       .is_expelled = true,
+                                       .kept = bytes_of(kept, sizeof kept)};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct support_envelope envelope = {0};
+    node_record_encode(&record, &body);
+    envelope_sign(&alice, ENVELOPE_NODE, buffer_view(&body), &envelope.bytes);
+    assert_int_equal(submit(envelope), 0);
+    assert_true(node(FIRST)->is_expelled);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(relabelling_does_not_undo_expulsion),
-        TEST(only_listed_admissions_survive_expulsion),
-        TEST(expulsion_needs_scope_over_the_node),
-        TEST(newer_node_wins_a_duplicate_name),
+        TEST(relabelling_does_not_undo_expulsion), TEST(only_listed_admissions_survive_expulsion),
+        TEST(expulsion_needs_an_unrestricted_key), TEST(newer_node_wins_a_duplicate_name),
+        TEST(restricted_invite_never_wins_a_name), TEST(largest_expulsion_fits_in_a_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,6 +117,8 @@ static void the_user_of_a_definition_is_part_of_the_scope(void **state)
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     struct envelope_signer carol = support_signer(&fx.trust.fleet, SUPPORT_CAROL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &carol, "backup", 1, 1)), 0);
+    const struct record_prefix kept = support_prefix(&job("backup")->active->id.hash);
+    support_trust_entry(&fx.trust, support_kept(SUPPORT_CAROL, &kept, 1), NULL);
     scope.users = others;
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &carol, "other", 1, 1)), TABLE_OUT_OF_SCOPE);

@@ -1,6 +1,7 @@
 // test_node_directory.c - the node directory: admission, labels, revocation and convergence.
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
+#include "proto/record/admission_proof.h"
 #include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
@@ -24,7 +25,7 @@ static struct support_envelope first_node, first_keys;
 static struct invite an_invite(uint8_t inviter)
 {
     return (struct invite){
-        .token_key = support_signer(NULL, 200).key,
+        .token_key = support_signer(NULL, SUPPORT_TOKEN).key,
         .inviter = support_id(inviter),
         .labels = berlin,
         .uses = 2,
@@ -36,16 +37,13 @@ static struct invite an_invite(uint8_t inviter)
 
 static struct admission an_admission(const struct support_envelope *invite, uint32_t use, uint8_t node)
 {
-    struct admission admission = {
+    return (struct admission){
         .invite = invite->id.hash,
         .use = use,
         .node_key = support_signer(NULL, node).key,
         .name = "gateway",
-        .weight = 100,
         .at_ms = SUPPORT_WALL_MS,
     };
-    admission.salt[0] = node;
-    return admission;
 }
 
 static int add(const struct support_envelope *envelope)
@@ -125,7 +123,7 @@ static void invite_and_admission_add_a_node(void **state)
     assert_int_equal(add(&admitted), 0);
     assert_string_equal(node(SECOND)->name, "gateway");
     assert_string_equal(labels_find(&node(SECOND)->labels, "site"), "berlin"); // labels come from the invite
-    assert_int_equal(node(SECOND)->salt[0], SECOND);
+    assert_int_equal(node(SECOND)->weight, DIRECTORY_NODE_WEIGHT);
     assert_false(node(SECOND)->has_keys);
     assert_int_equal(submit(support_sign_keys(&second, &admitted.id, 1)), 0);
     assert_true(node(SECOND)->has_keys);
@@ -316,62 +314,85 @@ static void the_node_record_with_the_highest_serial_beats_the_admission(void **s
     support_envelope_deinit(&envelope);
 }
 
-static void a_scoped_operator_relabels_only_nodes_within_its_labels(void **state)
+static void node_record_needs_an_unrestricted_key(void **state)
 {
     (void)state;
-    static const char *const all[] = {"*"};
-    static const struct label both_items[] = {{"site", "berlin"}, {"role", "gateway"}};
-    struct labels both = {both_items, 2};
-    struct scope scope = {all, 1, berlin, all, 1, all, 1, 0, 0};
-    support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
+    static const char *const all[] = {"*"}, *const one[] = {"invite"};
+    const struct scope scopes[] = {{all, 1, munich, all, 1, all, 1, 0, 0},
+                                   {one, 1, {0}, all, 1, all, 1, 0, 0},
+                                   {all, 1, {0}, one, 1, all, 1, 0, 0},
+                                   {all, 1, {0}, all, 1, one, 1, 0, 0},
+                                   {all, 1, {0}, all, 1, all, 1, 4, 0}};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
-    // First the new labels are outside Carol's scope; then the old ones are, as she moves a Munich node to
-    // Berlin.
-    assert_int_equal(submit(support_sign_node(&carol, FIRST, &munich, 2, 3)), DIRECTORY_OUT_OF_SCOPE);
-    assert_int_equal(submit(support_sign_node(&carol, FIRST, &berlin, 2, 3)),
-                     0); // stored, but without effect
-    assert_string_equal(labels_find(&node(FIRST)->labels, "site"), "munich");
-    assert_int_equal(node(FIRST)->serial, 1);
-    // After Alice moves the node to Berlin, Carol may relabel it.
-    assert_int_equal(submit(support_sign_node(&alice, FIRST, &berlin, 3, 3)), 0);
-    assert_int_equal(submit(support_sign_node(&carol, FIRST, &both, 4, 3)), 0);
-    assert_string_equal(labels_find(&node(FIRST)->labels, "role"), "gateway");
-    assert_int_equal(node(FIRST)->serial, 4);
+    for (size_t i = 0; i < COUNT_OF(scopes); i++) {
+        support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scopes[i]), NULL);
+        assert_int_equal(submit(support_sign_node(&carol, FIRST, &munich, 2, 3 + i)), DIRECTORY_OUT_OF_SCOPE);
+    }
 }
 
-// --- conflicts and revocation ------------------------------------------------
-
-static void one_invite_use_admits_one_node_in_any_order(void **state)
+static void narrowed_key_keeps_listed_nodes_and_adds_none(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
-    struct admission one = an_admission(&envelope, 0, SECOND), two = an_admission(&envelope, 0, THIRD);
-    struct support_envelope a = support_sign_admission(&first, &one),
-                            b = support_sign_admission(&first, &two);
-    bool a_wins = memcmp(&a.id, &b.id, sizeof a.id) < 0;
-    const struct support_envelope *winner = a_wins ? &a : &b, *loser = a_wins ? &b : &a;
-    uint8_t winner_node = a_wins ? SECOND : THIRD, loser_node = a_wins ? THIRD : SECOND;
-    struct envelope_signer lost = support_signer(&trust.fleet, loser_node);
+    struct admission early = an_admission(&envelope, 0, SECOND), late = an_admission(&envelope, 1, THIRD);
+    assert_int_equal(submit(support_sign_admission(&first, &early)), 0);
+    const struct record_prefix kept[] = {support_prefix(&first_node.id.hash),
+                                         support_prefix(&envelope.id.hash),
+                                         support_prefix(&node(SECOND)->record.hash)};
+    struct scope scope = support_scope_all();
+    scope.labels = munich;
+    support_trust_entry(&trust, support_kept(SUPPORT_ALICE, kept, 1), NULL);
+    support_trust_entry(&trust, support_kept(SUPPORT_ALICE, kept + 1, 2), NULL);
+    support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &scope), NULL);
+    directory_recheck(&directory, &trust.log);
+    assert_false(node(SECOND)->has_weak_name);
+    assert_int_equal(submit(support_sign_admission(&first, &late)), DIRECTORY_OUT_OF_SCOPE);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &munich, 1, 2)), DIRECTORY_OUT_OF_SCOPE);
+    support_envelope_deinit(&envelope);
+}
 
-    assert_int_equal(add(loser), 0);
-    assert_int_equal(submit(support_sign_keys(&lost, &loser->id, 1)), 0);
-    assert_non_null(node(loser_node));
-    assert_int_equal(add(winner), 0);
-    assert_non_null(node(winner_node));
-    assert_null(node(loser_node)); // removed, along with the records that depended on its admission
-    assert_int_equal(add(loser), DIRECTORY_KNOWN);
-    struct directory fresh; // receives the two admissions in the opposite order
-    directory_init(&fresh);
-    const struct support_envelope *order[] = {&first_node, &first_keys, &envelope, winner};
-    for (size_t i = 0; i < COUNT_OF(order); i++)
-        assert_int_equal(directory_add(&fresh, &trust.log, buffer_view(&order[i]->bytes)), 0);
-    assert_int_equal(directory_add(&fresh, &trust.log, buffer_view(&loser->bytes)), DIRECTORY_USE_TAKEN);
-    struct hash mine = directory_fingerprint(&directory), theirs = directory_fingerprint(&fresh);
-    assert_true(hash_equal(&mine, &theirs));
-    directory_deinit(&fresh);
-    support_envelope_deinit(&a);
-    support_envelope_deinit(&b);
+static void inviter_cannot_change_what_the_joiner_signed(void **state)
+{
+    (void)state;
+    const struct envelope_signer token = support_signer(NULL, SUPPORT_TOKEN);
+    struct invite invite = an_invite(FIRST), named = invite;
+    named.name_pattern = "dictated";
+    struct support_envelope envelope = invited(&invite), other = invited(&named);
+    struct admission good = an_admission(&envelope, 0, SECOND);
+    good.proof = admission_proof_sign(&good, &token.secret);
+    struct admission bad[] = {good, good, good, good, good, good};
+    bad[0].node_key = support_signer(NULL, THIRD).key;
+    bad[1].runner_key.b[0] ^= 1;
+    bad[2].proof = admission_proof_sign(&good, &first.secret);
+    for (size_t i = 3; i < COUNT_OF(bad); i++)
+        strcpy(bad[i].name, "dictated");
+    strcpy(bad[4].requested_name, "gateway");
+    strcpy(bad[5].requested_name, "gateway");
+    bad[5].invite = other.id.hash;
+    for (size_t i = 0; i < COUNT_OF(bad); i++)
+        assert_int_equal(submit(support_sign_admission(&first, &bad[i])), DIRECTORY_FORGED);
+    assert_int_equal(submit(support_sign_admission(&first, &good)), 0);
+    bad[5].proof = admission_proof_sign(&bad[5], &token.secret);
+    assert_int_equal(submit(support_sign_admission(&first, &bad[5])), 0);
+    support_envelope_deinit(&envelope);
+    support_envelope_deinit(&other);
+}
+
+// --- conflicts and revocation ------------------------------------------------
+
+static void second_admission_for_one_use_unseats_nobody(void **state)
+{
+    (void)state;
+    struct invite invite = an_invite(FIRST);
+    struct support_envelope envelope = invited(&invite);
+    for (uint8_t number = SECOND; number < SECOND + 8; number++) { // some have lower record ids
+        struct admission admission = an_admission(&envelope, 0, number);
+        assert_int_equal(submit(support_sign_admission(&first, &admission)), 0);
+    }
+    assert_int_equal(directory.nodes.count, 9);
+    directory_recheck(&directory, &trust.log);
+    assert_int_equal(directory.nodes.count, 9);
     support_envelope_deinit(&envelope);
 }
 
@@ -612,8 +633,10 @@ int main(void)
         TEST(every_flipped_bit_of_keys_is_refused),
         TEST(newer_keys_replace_older_ones),
         TEST(the_node_record_with_the_highest_serial_beats_the_admission),
-        TEST(a_scoped_operator_relabels_only_nodes_within_its_labels),
-        TEST(one_invite_use_admits_one_node_in_any_order),
+        TEST(node_record_needs_an_unrestricted_key),
+        TEST(narrowed_key_keeps_listed_nodes_and_adds_none),
+        TEST(inviter_cannot_change_what_the_joiner_signed),
+        TEST(second_admission_for_one_use_unseats_nobody),
         TEST(listed_admissions_survive_operator_revocation),
         TEST(revoked_node_is_flagged_and_cannot_admit),
         TEST(dependent_nodes_are_removed_and_restored_with_inviter),

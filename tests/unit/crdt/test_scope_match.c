@@ -154,18 +154,26 @@ static void definition_runs_only_on_nodes_in_signer_scope(void **state)
     support_trust_deinit(&trust);
 }
 
-static void narrowed_scope_keeps_old_records_but_denies_runs(void **state)
+static void narrowed_scope_keeps_only_listed_records(void **state)
 {
     (void)state;
     struct support_trust trust;
     support_trust_init(&trust);
     support_trust_operators(&trust, 1);
-    struct permission_request before = request_at(5, 1), after = request_at(6, 2);
+    const struct hash listed = {{1}}, backdated = {{2}};
+    const struct record_prefix kept = support_prefix(&listed);
+    struct permission_request before = request_at(5, 1), after = request_at(6, 3);
     before.user = after.user = "root";
-    support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &narrow), NULL);
-    assert_int_equal(check(&trust, SUPPORT_ALICE, before), PERMISSION_NARROWED);
-    assert_int_equal(check(&trust, SUPPORT_ALICE, after), PERMISSION_OUT_OF_SCOPE);
-    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(6, 2)), PERMISSION_GRANTED);
+    support_trust_entry(&trust, support_kept(SUPPORT_ALICE, &kept, 1), NULL);
+    for (int renewal = 0; renewal < 2; renewal++) { // a renewal has no list of its own
+        support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &narrow), NULL);
+        before.record = &listed;
+        assert_int_equal(check(&trust, SUPPORT_ALICE, before), PERMISSION_NARROWED);
+        before.record = &backdated;
+        assert_int_equal(check(&trust, SUPPORT_ALICE, before), PERMISSION_OUT_OF_SCOPE);
+        assert_int_equal(check(&trust, SUPPORT_ALICE, after), PERMISSION_OUT_OF_SCOPE);
+        assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(6, 1)), PERMISSION_GRANTED);
+    }
     support_trust_deinit(&trust);
 }
 
@@ -221,7 +229,7 @@ int main(void)
         cmocka_unit_test(unknown_keys_and_the_root_have_no_permissions),
         cmocka_unit_test(each_part_of_the_request_must_be_covered),
         cmocka_unit_test(definition_runs_only_on_nodes_in_signer_scope),
-        cmocka_unit_test(narrowed_scope_keeps_old_records_but_denies_runs),
+        cmocka_unit_test(narrowed_scope_keeps_only_listed_records),
         cmocka_unit_test(revocation_invalidates_unlisted_records),
         cmocka_unit_test(key_expiry_is_checked_against_the_record_stamp),
     };

@@ -66,14 +66,19 @@ static void delete (const struct envelope_signer *signer, uint64_t incarnation, 
     put(support_delete(&fx, signer, "job", incarnation, at_ms));
 }
 
-static void change_authority(struct authority_entry entry)
+static void extend_later_log(struct authority_entry entry)
 {
-    struct authority_log_head head = authority_log_get_head(&fx.trust.log);
+    struct authority_log_head head = authority_log_get_head(&later);
     struct buffer envelope = {0};
     uint64_t needed;
     support_sign_entry(&fx.trust.root, head.number + 1, &head.id.hash, entry, &envelope);
     assert_int_equal(authority_log_add(&later, buffer_view(&envelope), &needed), 0);
     buffer_deinit(&envelope);
+}
+
+static void change_authority(struct authority_entry entry)
+{
+    extend_later_log(entry);
     operations[operation_count++] = (struct operation){.is_authority = true};
 }
 
@@ -437,6 +442,8 @@ static void a_signer_whose_scope_narrows(void **state)
     define(&fx.bob, "job", 1, 1, 0);
     struct record_id early = define(&fx.alice, "job", 1, 2, 10);
     pause_job(&fx.alice, 1, 20);
+    const struct record_prefix kept[] = {support_prefix(&early.hash)};
+    extend_later_log(support_kept(SUPPORT_ALICE, kept, COUNT_OF(kept)));
     change_authority(support_operator(SUPPORT_ALICE, &narrow));
     struct pause under_new_log = {
         .namespace_name = "main", .name = "job", .incarnation = 1, .stamp = support_stamp(40)};
@@ -446,7 +453,7 @@ static void a_signer_whose_scope_narrows(void **state)
     put(record);
     struct definition refused = support_definition("job");
     refused.version = 9;
-    refused.authority_number = under_new_log.authority_number;
+    refused.authority_number = 2; // backdated to before the narrowing
     record = (struct support_record){0};
     record.id = support_sign_definition(&fx.alice, &refused, &record.envelope);
     put(record);

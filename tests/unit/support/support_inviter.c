@@ -25,7 +25,7 @@ struct invite inviter_invite(const struct inviter *inviter)
                             .authority_number = 1};
     struct secret_key secret;
     uint8_t seed[32];
-    memset(seed, 0xd4, sizeof seed);
+    memset(seed, SUPPORT_TOKEN, sizeof seed);
     envelope_keypair(seed, &invite.token_key, &secret);
     return invite;
 }
@@ -106,9 +106,10 @@ static void make_token(struct inviter *inviter)
     inviter->token = (struct token){.fleet = inviter->trust.fleet,
                                     .authority_number = head.number,
                                     .authority_head = head.id.hash,
+                                    .invite = inviter->invite.id.hash,
                                     .inviter_key = agent_keys_datagram_key(&inviter->keys),
                                     .address_count = 1};
-    memset(inviter->token.seed, 0xd4, sizeof inviter->token.seed);
+    memset(inviter->token.seed, SUPPORT_TOKEN, sizeof inviter->token.seed);
     bool is_address = address_parse("127.0.0.1:5289", 0, &inviter->token.addresses[0]);
     assert(is_address);
 }

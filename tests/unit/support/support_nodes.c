@@ -1,5 +1,7 @@
 #include "tests/unit/support/support_nodes.h"
 
+#include "proto/record/admission_proof.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -68,7 +70,12 @@ struct support_envelope support_sign_admission(const struct envelope_signer *inv
                                                const struct admission *admission)
 {
     struct buffer body = {0};
-    admission_encode(admission, &body);
+    static const struct signature none;
+    const struct envelope_signer token = support_signer(NULL, SUPPORT_TOKEN);
+    struct admission proved = *admission;
+    if (memcmp(&proved.proof, &none, sizeof none) == 0)
+        proved.proof = admission_proof_sign(admission, &token.secret);
+    admission_encode(&proved, &body);
     return sign(inviter, ENVELOPE_ADMISSION, &body);
 }
 

@@ -6,6 +6,8 @@
 
 #include "tests/unit/support/support_trust.h"
 
+enum { SUPPORT_TOKEN = 0xd4 }; // number of the token key with which admissions are proved
+
 struct support_envelope { // one signed record; free with support_envelope_deinit
     struct buffer bytes;
     struct record_id id;
@@ -22,6 +24,7 @@ struct support_envelope support_sign_expulsion(const struct envelope_signer *ope
                                                uint64_t authority_number);
 struct support_envelope support_sign_invite(const struct envelope_signer *operator_,
                                             const struct invite *invite);
+// Adds a proof by SUPPORT_TOKEN, unless the admission has one.
 struct support_envelope support_sign_admission(const struct envelope_signer *inviter,
                                                const struct admission *admission);
 struct support_envelope support_sign_keys(const struct envelope_signer *node,

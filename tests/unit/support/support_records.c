@@ -137,7 +137,7 @@ static void trust_body(enum envelope_kind kind, struct buffer *out)
                             .name_pattern = "gw-*",
                             .authority_number = 1};
     struct admission admission = {
-        .invite = {{2}}, .use = 2, .node_key = key, .name = "gw-1", .weight = 100, .at_ms = SUPPORT_WALL_MS};
+        .invite = {{2}}, .use = 2, .node_key = key, .name = "gw-1", .at_ms = SUPPORT_WALL_MS};
     struct node_keys keys = {.datagram_key = {{8}}, .serial = 1, .admission = {{3}}, .version = "0.1.0"};
     struct node_record record = nas_record(&key);
     if (kind == ENVELOPE_GENESIS)

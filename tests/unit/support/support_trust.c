@@ -57,6 +57,15 @@ struct authority_entry support_revoke(uint8_t number, uint64_t stamp)
     return entry;
 }
 
+struct authority_entry support_kept(uint8_t number, const struct record_prefix *records, size_t count)
+{
+    struct authority_entry entry = support_revoke(number, 1);
+    entry.revoke.keep = records;
+    entry.revoke.keep_count = count;
+    entry.revoke.more = true;
+    return entry;
+}
+
 struct record_prefix support_prefix(const struct hash *record)
 {
     struct record_prefix prefix;

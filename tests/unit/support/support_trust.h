@@ -31,6 +31,8 @@ struct scope support_scope_all(void);
 struct authority_entry support_operator(uint8_t number, const struct scope *scope);
 // The revocation keeps none of the key's records
 struct authority_entry support_revoke(uint8_t number, uint64_t stamp);
+// Returns the entry that precedes a narrowing grant and lists `count` records, which it borrows.
+struct authority_entry support_kept(uint8_t number, const struct record_prefix *records, size_t count);
 struct record_prefix support_prefix(const struct hash *record);
 
 // Signs `entry` as entry `number`, with `previous` as its predecessor's hash, and appends it to `out`.

@@ -124,7 +124,7 @@ int commands_expel(const struct command_line *line)
             "%s is the local node: run this command on another node, or run `katydid leave` here",
             node->name);
     CLEANUP(expelling_deinit) struct expelling expelling = {.node = node->name, .is_purged = is_purged};
-    RETURN_IF_ERROR(nodes_check_scope(&session, &node->labels));
+    RETURN_IF_ERROR(nodes_check_unrestricted(&session));
     if (is_purged)
         RETURN_IF_ERROR(nodes_check_unique(&session.directory, command_line_argument(line, 0), node));
     RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, track_job, &expelling));

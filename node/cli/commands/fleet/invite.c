@@ -19,7 +19,10 @@
 #include "node/os/socket_address.h"
 #include "proto/peer/invite_token.h"
 
-enum { EXPIRES_MS_DEFAULT = 24 * 3600 * 1000 };
+enum {
+    EXPIRES_MS_DEFAULT = 24 * 3600 * 1000,
+    INVITE_REST_SIZE = 64, // bound on the fields that are set last: the token's key and the authority number
+};
 
 struct inviting {
     struct session session;
@@ -71,6 +74,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     const struct directory_node *node;
     if (!name)
         return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_check_unrestricted(&inviting->session));
     RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
     if (node_id_equal(&node->id, &inviting->invite.inviter))
         return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
@@ -80,6 +84,12 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     if (!node->is_revoked)
         RETURN_IF_ERROR(nodes_expel(&inviting->session, node, false, &inviting->expels));
     inviting->invite.expels = buffer_view(&inviting->expels);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    invite_encode(&inviting->invite, &body);
+    if (body.size + INVITE_REST_SIZE > LIMIT_AUTHORITY_SIZE_MAX)
+        return print_failure(
+            "%s admitted too many nodes to be expelled by an invite; run `katydid expel %s` first",
+            node->name, node->name);
     return COMMAND_DONE;
 }
 
@@ -125,19 +135,19 @@ static int check_reachable(struct client *client)
 
 // ---- the token ----
 
-static void sign_invite(struct session *session, struct invite *invite)
+static struct record_id sign_invite(struct session *session, struct invite *invite)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     invite->authority_number = session->signer.authority_number;
     invite_encode(invite, &body);
-    envelope_sign(&session->signer.key, ENVELOPE_INVITE, buffer_view(&body), session_add(session));
+    return envelope_sign(&session->signer.key, ENVELOPE_INVITE, buffer_view(&body), session_add(session));
 }
 
 static int put_invite(struct inviting *inviting)
 {
     clock_entropy(inviting->token.seed, sizeof inviting->token.seed);
     envelope_keypair(inviting->token.seed, &inviting->invite.token_key, &inviting->token_secret);
-    sign_invite(&inviting->session, &inviting->invite);
+    inviting->token.invite = sign_invite(&inviting->session, &inviting->invite).hash;
     return session_put(&inviting->session);
 }
 

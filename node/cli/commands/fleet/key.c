@@ -81,7 +81,7 @@ char *key_describe_scope(const struct scope *scope)
     describe_jobs(scope, &text);
     if (may_invite) {
         buffer_add_format(&text, "%s %s nodes", text.size ? ";" : "",
-                          scope_limits_jobs(scope) ? "invite" : "invite and manage");
+                          scope_is_unrestricted(scope) ? "invite and manage" : "invite");
         add_labels(&text, &scope->labels);
     }
     if (!text.size)

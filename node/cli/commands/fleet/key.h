@@ -6,6 +6,7 @@
 #ifndef NODE_CLI_COMMANDS_FLEET_KEY_H
 #define NODE_CLI_COMMANDS_FLEET_KEY_H
 
+#include "node/cli/client/session.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/command_line_parser.h"
 #include "node/cli/keys/keystore.h"
@@ -35,6 +36,9 @@ void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed s
 // Links `entry` to the previous entry of the authority log, signs it with the root key and appends the signed
 // record to `out`.
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
+// Adds to the session the entries that list the records of `key` that are in effect. They must directly
+// precede a grant that changes the key's scope; unlisted records outside the new scope become invalid.
+int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key) WARN_UNUSED;
 
 // Returns what a key with this scope may do, as words that follow "may". The caller frees the text.
 char *key_describe_scope(const struct scope *scope);

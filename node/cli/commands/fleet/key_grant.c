@@ -338,6 +338,19 @@ static void print_granted(const struct command_line *line, const struct granting
                    print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 
+// Returns true if the grant gives an existing operator another scope, and not just another expiry.
+static bool changes_scope(const struct granting *granting)
+{
+    if (!granting->before)
+        return false;
+    CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
+    struct authority_entry entry = granting->entry;
+    authority_entry_encode(&entry, &after);
+    entry.operator_.scope = granting->before->scope;
+    authority_entry_encode(&entry, &before);
+    return !bytes_equal(buffer_view(&before), buffer_view(&after));
+}
+
 static void granting_close(struct granting *granting)
 {
     session_close(&granting->session);
@@ -352,6 +365,8 @@ int key_grant(const struct command_line *line)
     RETURN_IF_ERROR(select_operator(line, &granting));
     RETURN_IF_ERROR(read_scope(line, &granting));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, &root));
+    if (changes_scope(&granting))
+        RETURN_IF_ERROR(key_sign_kept(&granting.session, &root, &granting.entry.operator_.key));
     key_root_sign(&root, &granting.entry, session_add(&granting.session));
     RETURN_IF_ERROR(session_put(&granting.session));
     print_granted(line, &granting);

@@ -67,8 +67,9 @@ static int revocation_gather(struct client *client, const struct node_id *id, st
                : status;
 }
 
-static int revocation_put(const struct revocation *revocation, const struct public_key *key,
-                          struct key_root *root, struct session *session)
+// Signs the list as entries of the authority log. The last one revokes the key, unless a grant follows.
+static void revocation_sign(const struct revocation *revocation, const struct public_key *key,
+                            struct key_root *root, struct session *session, bool precedes_grant)
 {
     size_t count =
         MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
@@ -79,10 +80,21 @@ static int revocation_put(const struct revocation *revocation, const struct publ
                                                    .stamp = stamp_of_wall_ms(clock_wall_ms()),
                                                    .keep = revocation->keep ? revocation->keep + first : NULL,
                                                    .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
-                                                   .more = i + 1 < count}};
+                                                   .more = precedes_grant || i + 1 < count}};
         key_root_sign(root, &entry, session_add(session));
     }
-    return session_put(session);
+}
+
+int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
+{
+    const struct node_id id = node_id_of(key);
+    struct revocation list = {.nodes = json_array()};
+    int status = revocation_gather(&session->client, &id, &list);
+    if (status == COMMAND_DONE)
+        revocation_sign(&list, key, root, session, true);
+    json_decref(list.nodes);
+    free(list.keep);
+    return status;
 }
 
 // ---- selecting the key ----
@@ -255,10 +267,11 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
     if (!revoking->is_root)
         RETURN_IF_ERROR(collect_jobs(line, revoking));
-    if (!revoking->is_revoked)
+    if (!revoking->is_revoked) {
         RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
-    if (!revoking->is_revoked)
-        RETURN_IF_ERROR(revocation_put(&revoking->revocation, &revoking->key, &revoking->root, session));
+        revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
+        RETURN_IF_ERROR(session_put(session));
+    }
     print_revoked(line, revoking);
     return COMMAND_DONE;
 }

@@ -100,10 +100,9 @@ int commands_label(const struct command_line *line)
     RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
     if (node->is_revoked)
         return print_failure("%s was expelled", node->name);
-    RETURN_IF_ERROR(nodes_check_scope(&session, &node->labels));
+    RETURN_IF_ERROR(nodes_check_unrestricted(&session));
     RETURN_IF_ERROR(change_all(line, node, &labelling));
     struct labels labels = {labelling.items, labelling.count};
-    RETURN_IF_ERROR(nodes_check_scope(&session, &labels));
     struct node_record record = nodes_record(&session, node);
     record.labels = labels;
     nodes_sign(&session, &record, session_add(&session));

@@ -202,11 +202,10 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     record.labels = own->count ? *own : record.labels;
     memcpy(record.name, restoring->name, sizeof record.name);
     clock_entropy(record.salt, sizeof record.salt);
-    RETURN_IF_ERROR(nodes_check_scope(session, &record.labels));
+    RETURN_IF_ERROR(nodes_check_unrestricted(session));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (node->is_revoked || strcmp(node->name, restoring->name) != 0)
             continue;
-        RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
         RETURN_IF_ERROR(nodes_expel(session, node, false, session_add(session)));
     }
     restoring->has_expelled = former != NULL;

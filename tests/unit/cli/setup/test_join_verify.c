@@ -222,7 +222,6 @@ static int verify_admission_by(const struct envelope_signer *signer, const struc
     struct admission admission = {.invite = invited.id.hash,
                                   .node_key = agent_keys_node_key(&gateway),
                                   .name = "gateway",
-                                  .weight = 100,
                                   .at_ms = SUPPORT_WALL_MS};
     struct support_envelope admitted = support_sign_admission(signer, &admission);
     struct bytes original[SIZE_MAX_OF_TEST];

@@ -204,8 +204,7 @@ static bool leads_to_purge(struct buffer envelope)
     return support_core_next(core, EFFECT_STORE)->is.write.kind == EFFECT_WRITE_PURGE;
 }
 
-// Alice moved the node into Carol's scope, but that record arrives after Carol's purge.
-static void purge_is_applied_when_it_becomes_valid(void **state)
+static void purge_needs_an_unrestricted_key(void **state)
 {
     (void)state;
     struct buffer grant = {0}, body = {0}, purge = {0};
@@ -225,9 +224,13 @@ static void purge_is_applied_when_it_becomes_valid(void **state)
     assert_false(leads_to_purge(grant));
     node_record_encode(&record, &body);
     envelope_sign(&carol, ENVELOPE_NODE, buffer_view(&body), &purge);
+    struct ingest_result note;
+    assert_int_not_equal(ingest((struct support_record){.envelope = purge}, INGEST_PEER, &note), 0);
+    assert_false(leads_to_purge(support_sign_node(&core->keys.alice, OTHER, &scope.labels, 2, 3).bytes));
+    purge = (struct buffer){0};
+    envelope_sign(&core->keys.alice, ENVELOPE_NODE, buffer_view(&body), &purge);
     buffer_deinit(&body);
-    assert_false(leads_to_purge(purge));
-    assert_true(leads_to_purge(support_sign_node(&core->keys.alice, OTHER, &scope.labels, 2, 3).bytes));
+    assert_true(leads_to_purge(purge));
 }
 
 int main(void)
@@ -243,7 +246,7 @@ int main(void)
         SUPPORT_CORE_TEST(job_from_a_peer_takes_effect),
         SUPPORT_CORE_TEST(valid_items_of_a_list_are_accepted),
         SUPPORT_CORE_TEST(unknown_peer_may_only_send_identity_records),
-        SUPPORT_CORE_TEST(purge_is_applied_when_it_becomes_valid),
+        SUPPORT_CORE_TEST(purge_needs_an_unrestricted_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,6 +32,8 @@ static void add_invite(uint32_t uses)
     struct secret_key secret;
     envelope_keypair(token.seed, &invite.token_key, &secret);
     struct support_envelope record = support_sign_invite(&core->keys.alice, &invite);
+    if (uses)
+        token.invite = record.id.hash;
     assert_int_equal(directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes)),
                      0);
     support_envelope_deinit(&record);

@@ -26,7 +26,7 @@ static struct record_id add(struct support_envelope record)
 
 static struct record_id invite(uint8_t token, uint32_t uses)
 {
-    const struct invite invite = {.token_key = {{token}},
+    const struct invite invite = {.token_key = support_signer(NULL, (uint8_t)(SUPPORT_TOKEN + token - 1)).key,
                                   .inviter = core->self.id,
                                   .uses = uses,
                                   .expires_ms = SUPPORT_WALL_MS + EXPIRES_MS,
@@ -37,11 +37,8 @@ static struct record_id invite(uint8_t token, uint32_t uses)
 
 static void admit(const struct record_id *by, uint32_t use, uint8_t session)
 {
-    struct admission admission = {.invite = by->hash,
-                                  .use = use,
-                                  .node_key = support_signer(&core->self.fleet, session).key,
-                                  .salt = {session},
-                                  .weight = 100};
+    struct admission admission = {
+        .invite = by->hash, .use = use, .node_key = support_signer(&core->self.fleet, session).key};
     snprintf(admission.name, sizeof admission.name, "guest-%u", session);
     (void)add(support_sign_admission(&core->self.signer, &admission));
 }

@@ -16,6 +16,7 @@ static struct token sample(void)
     memset(token.authority_head.b, 0xb2, HASH_SIZE);
     memset(token.inviter_key.b, 0xc3, PUBLIC_KEY_SIZE);
     memset(token.seed, 0xd4, TOKEN_SEED_SIZE);
+    memset(token.invite.b, 0xe5, HASH_SIZE);
     assert_true(address_parse("192.0.2.7:5289", 0, &token.addresses[0]));
     assert_true(address_parse("[2001:db8::1]:99", 0, &token.addresses[1]));
     assert_true(address_parse("10.0.0.1:65535", 0, &token.addresses[2]));
@@ -29,6 +30,7 @@ static void assert_same(const struct token *a, const struct token *b)
     assert_memory_equal(&a->authority_head, &b->authority_head, sizeof a->authority_head);
     assert_memory_equal(&a->inviter_key, &b->inviter_key, sizeof a->inviter_key);
     assert_memory_equal(a->seed, b->seed, sizeof a->seed);
+    assert_true(hash_equal(&a->invite, &b->invite));
     assert_int_equal(a->address_count, b->address_count);
     for (size_t i = 0; i < a->address_count; i++)
         assert_true(address_equal(&a->addresses[i], &b->addresses[i]));
@@ -89,8 +91,8 @@ static void the_text_form_does_not_change(void **state)
     static const char wanted[] =
         "06gt38d1m6gt38d1m6gt38d1m6gt38d1m6gt38d1m6gt38d1m6gt20g10000000002sb5cnjpasb5cnjpasb5cnjpa"
         "sb5cnjpasb5cnjpasb5cnjpasb5gy3rf1w7gy3rf1w7gy3rf1w7gy3rf1w7gy3rf1w7gy3rf1w7gy3tkad9n6mtkad"
-        "9n6mtkad9n6mtkad9n6mtkad9n6mtkad9n6mtka061600010fa8m20g023dr0000000000000000000p6004180000"
-        "fzzxnydt90";
+        "9n6mtkad9n6mtkad9n6mtkad9n6mtkad9n6mtkaebsf5wqjybsf5wqjybsf5wqjybsf5wqjybsf5wqjybsf5wqjybs"
+        "830k0000g7n4a108011pw0000000000000000000b30020m00007zzz2qyhqn0";
     assert_int_equal(text.size, sizeof wanted - 1);
     assert_memory_equal(text.data, wanted, text.size);
     buffer_deinit(&text);
@@ -235,7 +237,7 @@ static int outcome_of_contents(const struct buffer *contents)
 static struct buffer contents_with(uint8_t version, uint8_t address_count, uint8_t ip_size)
 {
     struct buffer contents = {0};
-    static const uint8_t fixed[32 + 8 + 32 + 32 + 32], ip[16];
+    static const uint8_t fixed[32 + 8 + 32 + 32 + 32 + 32], ip[16];
     buffer_add_u8(&contents, version);
     buffer_add(&contents, fixed, sizeof fixed);
     buffer_add_u8(&contents, address_count);

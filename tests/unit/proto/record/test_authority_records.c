@@ -343,19 +343,17 @@ static void admissions_round_trip(void **state)
                                            .use = 2,
                                            .node_key = keys[3],
                                            .name = "gw-1",
-                                           .salt = {4},
-                                           .weight = LIMIT_WEIGHT_MAX,
+                                           .proof = {{4}},
+                                           .requested_name = "pi",
                                            .at_ms = SUPPORT_WALL_MS};
     admission_encode(&admission, &fixture->body);
     assert_int_equal(admission_decode(buffer_view(&fixture->body), &fixture->arena, &decoded), 0);
     assert_true(hash_equal(&decoded.invite, &admission.invite));
     assert_memory_equal(&decoded.node_key, &keys[3], sizeof keys[3]);
     assert_string_equal(decoded.name, "gw-1");
-    assert_memory_equal(decoded.salt, admission.salt, sizeof decoded.salt);
-    assert_true(decoded.use == 2 && decoded.weight == LIMIT_WEIGHT_MAX && decoded.at_ms == SUPPORT_WALL_MS);
-    admission.weight++;
-    assert_false(accepts_admission(&admission));
-    admission.weight = 100;
+    assert_memory_equal(&decoded.proof, &admission.proof, sizeof decoded.proof);
+    assert_string_equal(decoded.requested_name, "pi");
+    assert_true(decoded.use == 2 && decoded.at_ms == SUPPORT_WALL_MS);
     admission.use = LIMIT_MEMBER_COUNT_MAX;
     assert_false(accepts_admission(&admission));
     admission.use = 0;

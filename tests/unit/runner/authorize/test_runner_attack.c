@@ -327,14 +327,38 @@ static void user_namespace_or_action_out_of_scope_is_denied(void **state)
     start = support_runner_due_start(runner, &id);
     // Narrow Carol's scope to exclude the job's user. The definition stays current but must not run.
     scope.users = www;
+    const struct record_prefix kept = support_prefix(&id);
+    assert_true(support_attack_entry(runner, support_kept(SUPPORT_CAROL, &kept, 1)));
     assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
     support_attack_denied(runner, &start, 2, "permissions no longer allow");
     struct pause pause = {.namespace_name = "www",
                           .name = "job",
                           .incarnation = 1,
                           .stamp = support_attack_stamp(),
-                          .authority_number = 4};
+                          .authority_number = 5};
     assert_false(support_attack_pause(runner, &carol, &pause, &id));
+}
+
+static void narrowing_lifts_an_unlisted_pause(void **state)
+{
+    struct support_runner *runner = *state;
+    static const char *const lab[] = {"lab"};
+    struct scope scope = support_scope_all();
+    struct envelope_signer carol = make_carol(runner, &scope);
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct pause pause = {.namespace_name = "main",
+                          .name = "job",
+                          .incarnation = 1,
+                          .stamp = support_attack_stamp(),
+                          .authority_number = 3};
+    struct hash id;
+    assert_true(support_attack_pause(runner, &carol, &pause, &id));
+    scope.namespaces = lab;
+    assert_true(support_attack_entry(runner, support_kept(SUPPORT_CAROL, NULL, 0)));
+    assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
+    assert_false(support_attack_pause(runner, &carol, &pause, &id));
+    support_attack_started(runner, &start);
 }
 
 static void node_outside_the_scope_labels_is_denied(void **state)
@@ -545,6 +569,7 @@ int main(int argc, char **argv)
         TEST(expired_operator_is_denied_even_if_backdated),
         TEST(revoking_a_definition_restores_the_previous_one),
         TEST(user_namespace_or_action_out_of_scope_is_denied),
+        TEST(narrowing_lifts_an_unlisted_pause),
         TEST(node_outside_the_scope_labels_is_denied),
         TEST(slots_and_priority_of_a_key_are_enforced),
         TEST(bad_signature_or_wrong_signer_is_rejected),

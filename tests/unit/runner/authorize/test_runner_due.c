@@ -56,7 +56,7 @@ static void node_cannot_relabel_itself(void **state)
     struct support_runner *runner = *state;
     static const struct label web[] = {{"role", "web"}};
     const struct labels labels = {web, 1};
-    struct invite invite = {.token_key = runner->node.key,
+    struct invite invite = {.token_key = support_signer(NULL, SUPPORT_TOKEN).key,
                             .inviter = runner->self,
                             .labels = labels,
                             .uses = 5,
@@ -64,11 +64,8 @@ static void node_cannot_relabel_itself(void **state)
                             .name_pattern = "*",
                             .authority_number = 1};
     struct support_envelope invited = support_sign_invite(&runner->alice, &invite);
-    struct admission admission = {.invite = invited.id.hash,
-                                  .node_key = runner->node.key,
-                                  .name = "nas",
-                                  .weight = 100,
-                                  .at_ms = clock_wall_ms()};
+    struct admission admission = {
+        .invite = invited.id.hash, .node_key = runner->node.key, .name = "nas", .at_ms = clock_wall_ms()};
     struct support_envelope admitted = support_sign_admission(&runner->node, &admission);
     struct support_envelope keys = support_sign_keys(&runner->node, &admitted.id, 9);
     struct definition definition = support_runner_definition(runner, "web", "true");

@@ -101,7 +101,7 @@ static void trigger_only_key_cannot_override_the_command(void **state)
     assert_true(submit(runner, SUPPORT_CAROL, override_request(runner), &start));
     scope = only_action(trigger); // the permission is withdrawn before the run starts
     grant_carol(runner, &scope);
-    support_attack_denied(runner, &start, 2, "the signer's permissions no longer allow this");
+    support_attack_denied(runner, &start, 2, "the signer's permissions do not allow this");
 }
 
 static void user_and_node_have_to_be_in_scope(void **state)

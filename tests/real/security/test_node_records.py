@@ -1,0 +1,128 @@
+# test_node_records.py - a restricted key or a stolen node key must not relabel, rename, expel or plant a node.
+import os
+import subprocess
+import unittest
+
+import fleet
+import fleet_case
+import network
+import three_nodes
+
+ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", "dev", "tests", "real", "attacker_tool"))
+LAB = ("--namespace", "lab", "--label", "site=lab", "--action", "define", "--action", "invite")
+
+
+@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+class NodeRecords(fleet_case.FleetCase):
+    """Each forgery is refused, and the same record takes effect when a legitimate key signs it."""
+
+    def setUp(self):
+        self.first = self.fleet.first_node("first")
+        self.admin = os.path.join(self.fleet.keys, "operator.key")
+        self.record = self.fleet.path("record")
+
+    def attack(self, *arguments, status=fleet.DONE):
+        answer = subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
+                                env=self.fleet.environment)
+        self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stdout}{answer.stderr}")
+        return answer.stdout + answer.stderr
+
+    def restricted_key(self):
+        """Returns the key file of an operator for site=lab, and the number of its grant."""
+        key = self.first.operator("bob", *LAB)
+        return key, self.first.ask("key", "grant", "bob")["number"]
+
+    def members(self, node=None):
+        return {row["name"]: row["labels"] for row in (node or self.first).ask("members")["items"]}
+
+    def problems(self, node=None):
+        return " ".join((node or self.first).status()["problems"])
+
+    def only_admin_may(self, key, number, node, *change):
+        before = self.members()
+        self.attack("sign-node", self.record, key, str(number), node.directory, *change)
+        self.assertIn("permissions do not allow", self.attack("put", self.first.directory, self.record, status=fleet.FAILED))
+        self.assertEqual(self.members(), before)
+        self.assertNotIn("expelled", self.problems())
+        self.attack("sign-node", self.record, self.admin, str(number), node.directory, *change)
+        self.attack("put", self.first.directory, self.record)
+
+    def plant(self, inviter, token, name, proved_by):
+        self.attack("sign-admission", self.record, inviter.directory, token.strip(), name, proved_by)
+        self.attack("push", inviter.directory, f"{self.first.address}:{network.PORT}", self.record)
+
+    def test_founder_is_relabelled(self):
+        key, number = self.restricted_key()
+        self.assertIn("is restricted", self.first.run("--operator", key, "label", "first", "site=lab", status=fleet.FAILED).stderr)
+        self.only_admin_may(key, number, self.first, "first", "lab")
+        self.assertEqual(self.members(), {"first": {"site": "lab"}})
+
+    def test_founder_is_expelled(self):
+        self.only_admin_may(*self.restricted_key(), self.first, "first", "lab", "expel")
+        fleet.wait_until(lambda: "was expelled" in self.problems(), 30, "the node is expelled")
+
+    def test_moved_machine_is_taken_back(self):
+        moved = self.fleet.join("moved", self.first, "--label", "site=lab", start=False)
+        self.first.run("label", "moved", "site=prod")
+        self.only_admin_may(*self.restricted_key(), moved, "moved", "lab")
+        self.assertEqual(self.members()["moved"], {"site": "lab"})
+
+    def test_narrowed_key_relabels(self):
+        key = self.first.operator("bob")
+        number = self.first.ask("key", "grant", "bob")["number"]
+        prod = self.fleet.join("prod", self.first, "--operator", key, start=False)
+        self.first.run("--operator", key, "label", "prod", "site=prod")
+        self.first.run("--operator", key, "add", "old", "--every", "30d", *fleet.USER, "--", "true")
+        self.first.run("key", "grant", "bob", *LAB)
+        self.first.run("key", "grant", "bob", "--expires", "in 30d")
+        self.first.stop()
+        self.first.start()
+        self.assertEqual(self.members()["prod"], {"site": "prod"})  # what the key signed before stays
+        self.assertEqual([job["name"] for job in self.first.ask("jobs")], ["old"])
+        self.attack("sign", self.record, key, "own", str(number), "main/backdated", "root", "true")
+        self.assertIn("permissions do not allow", self.attack("put", self.first.directory, self.record, status=fleet.FAILED))
+        self.only_admin_may(key, number, prod, "prod", "lab")
+        self.assertEqual(self.members()["prod"], {"site": "lab"})
+
+    def test_scoped_key_takes_a_name(self):
+        key, number = self.restricted_key()
+        self.first.add("tick", "--every", "1s", "--node", "first", "--", "true")
+        lab = self.fleet.join("lab", self.first, "--operator", key, "--label", "site=lab")
+        fleet.wait_until(lambda: three_nodes.alive_count(self.first) == 2, 30, "both see each other")
+        self.assertIn("is restricted", self.first.run("--operator", key, "invite", "--replace", "lab", status=fleet.FAILED).stderr)
+        token = lab.run("invite", "--operator", key, "--label", "site=lab").stdout
+        fleet.wait_until(lambda: self.first.ask("invite", "--list"), 30, "the invite is known")
+        self.plant(lab, token, "first", "token")
+        fleet.wait_until(lambda: "invited by a restricted key" in self.problems(), 30, "the name is contested")
+        count = len(self.first.ended("tick", "ok"))
+        fleet.wait_until(lambda: len(self.first.ended("tick", "ok")) > count + 1, 30, "the pinned job still runs")
+        self.only_admin_may(key, number, lab, "renamed", "lab")
+        self.assertIn("renamed", self.members())
+
+    def test_inviter_unseats(self):
+        stolen = self.fleet.join("stolen", self.first)
+        token = stolen.run("invite", "--label", "site=prod").stdout
+        prod = self.fleet.node("prod")
+        prod.run("join", "-", "--name", "prod", stdin=token)
+        prod.start()
+        fleet.wait_until(lambda: three_nodes.alive_count(self.first) == 3, 30, "all see each other")
+        self.plant(stolen, token, "planted", "node")
+        self.assertEqual(set(self.members()), {"first", "stolen", "prod"})
+        self.plant(stolen, token, "second", "token")  # with the token, too, it unseats nobody
+        fleet.wait_until(lambda: "for one use of an invite" in self.problems(), 30, "the second admission is reported")
+        self.first.run("expel", "stolen")
+        self.first.run("expel", "second")
+        self.assertNotIn("for one use of an invite", self.problems())
+        self.first.add("tick", "--every", "1s", "--node", "prod", "--", "true")
+        three_nodes.wait_for_run(prod, "tick")
+        self.assertEqual(set(self.members()), {"first", "prod"})
+
+    def test_node_without_a_valid_admission_says_so(self):
+        two = self.fleet.join("two", self.first)
+        self.attack("sign-node", self.record, self.admin, "1", self.first.directory, "first", "lab", "expel")
+        self.attack("put", two.directory, self.record)  # the expulsion lists no admission
+        fleet.wait_until(lambda: "is not a member" in self.problems(two), 30, "the node reports it")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
