@@ -31,8 +31,8 @@ struct directory_node {
     bool has_lost_name;  // another node has the same name, so this one runs no jobs pinned to that name
     bool has_weak_name;  // a restricted key invited the node, so it never wins a name that another node has
     const struct directory_record *admission; // the admission with which the node joined, or NULL
-    struct directory_record *records; // valid admissions and node records, sorted by (serial, id)
-    struct directory_record *keys;    // current keys record, or NULL
+    struct directory_record *records;         // valid admissions and node records, sorted by (serial, id)
+    struct directory_record *keys;            // current keys record, or NULL
 };
 
 void directory_node_add(struct directory_node *node, struct directory_record *record);

@@ -172,7 +172,7 @@ static bool is_void(const struct invalidation *change, const struct rollback_sig
 
 struct drop_filter { // Selects the pauses and resumes to remove. A field that is zero selects nothing.
     uint64_t before_incarnation;
-    const struct hash *pause;        // remove the pause with this id, and the resumes that end it
+    const struct hash *pause;          // remove the pause with this id, and the resumes that end it
     const struct invalidation *change; // remove the records that this change has invalidated
 };
 
