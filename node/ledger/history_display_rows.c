@@ -185,15 +185,23 @@ int64_t history_time_ms(const struct history_item *due)
     return due->is_task ? due->parent_ms : own_time_ms(due);
 }
 
+struct attempts_key history_run_key(const struct history_item *row)
+{
+    struct attempts_key key = row->key;
+    key.target = (struct node_id){{0}};
+    if (row->run_schedule_version)
+        key.schedule_version = row->run_schedule_version;
+    return key;
+}
+
 // Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
 static int compare_parent(const struct history_item *left, const struct history_item *right)
 {
-    struct attempts_key key = right->key;
+    const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
     int order = strcmp(left->job, right->job);
-    key.target = left->key.target;
     if (!order)
         order = (left->incarnation > right->incarnation) - (left->incarnation < right->incarnation);
-    return order ? order : attempts_key_compare(&left->key, &key);
+    return order ? order : attempts_key_compare(&left_key, &right_key);
 }
 
 // Groups tasks after their fan-out run, which sorts first because its target is zero.

@@ -54,6 +54,9 @@ struct history_item {
     int64_t at_ms;
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool is_derived;       // no record stands behind this row (history_node_runs.h)
+    // For a node's task, the schedule version under which its run began (history_node_runs.h). If 0, it is
+    // the version in `key`.
+    uint64_t run_schedule_version;
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
@@ -78,6 +81,8 @@ void history_sort(struct history *history);
 void history_sort_by_run(struct history *history);
 // Returns true if the rows differ at most in their targets, as a run and its tasks do.
 bool history_is_same_run(const struct history_item *a, const struct history_item *b);
+// Returns the key of the run that the row belongs to. Its target is zero.
+struct attempts_key history_run_key(const struct history_item *row);
 
 // --- ranges: several due times covered by one skip record (history_range.c) ---
 

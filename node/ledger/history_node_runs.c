@@ -20,7 +20,7 @@ static bool is_not_lone_run(const void *wanted, const struct history_item *row)
 static void add_derived(struct history *history, const struct history_item *like, struct node_id target)
 {
     struct history_item row = {.incarnation = like->incarnation,
-                               .key = like->key,
+                               .key = history_run_key(like),
                                .root = like->root,
                                .last_due_ms = like->key.due_ms,
                                .count = 1,
@@ -29,6 +29,49 @@ static void add_derived(struct history *history, const struct history_item *like
     row.key.target = target;
     memcpy(row.job, like->job, sizeof row.job);
     *APPEND(history->items, history->count, history->capacity) = row;
+}
+
+// Orders rows by what fired them, whatever their schedule version.
+static int compare_firings(const struct history_item *a, const struct history_item *b)
+{
+    int order = memcmp(&a->key.cause, &b->key.cause, HASH_SIZE);
+    if (!order)
+        order = strcmp(a->job, b->job);
+    if (!order)
+        order = (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
+    return order ? order : a->key.trigger - b->key.trigger;
+}
+
+static int by_firing_and_node(const void *left, const void *right)
+{
+    const struct history_item *a = *(struct history_item *const *)left,
+                              *b = *(struct history_item *const *)right;
+    const int order = compare_firings(a, b);
+    return order ? order : memcmp(&a->key.target, &b->key.target, sizeof a->key.target);
+}
+
+// Assigns the tasks with the same cause to one run, unless a node has a task under several schedule versions.
+static void link_across_edits(struct history *history, const struct history_nodes *nodes)
+{
+    AUTO_FREE struct history_item **tasks = base_alloc(history->count + 1, sizeof *tasks);
+    size_t count = 0;
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_item *row = &history->items[i];
+        if (attempts_is_event(&row->key) && !node_id_is_zero(&row->key.target) &&
+            nodes->is_per_node(nodes->context, row))
+            tasks[count++] = row;
+    }
+    qsort(tasks, count, sizeof *tasks, by_firing_and_node);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        uint64_t version = UINT64_MAX;
+        bool is_repeated = false;
+        for (; end < count && compare_firings(tasks[first], tasks[end]) == 0; end++) {
+            version = MIN_OF(version, tasks[end]->key.schedule_version);
+            is_repeated |= end > first && node_id_equal(&tasks[end - 1]->key.target, &tasks[end]->key.target);
+        }
+        for (size_t i = first; i < end; i++)
+            tasks[i]->run_schedule_version = is_repeated ? 0 : version;
+    }
 }
 
 // Adds a row for each run in which some node started a task. The history must be sorted by run.
@@ -65,6 +108,7 @@ static void add_absent_tasks(struct history *history, size_t at, const struct hi
 void history_group_nodes(struct history *history, const struct history_nodes *nodes)
 {
     history_keep(history, is_recorded, NULL);
+    link_across_edits(history, nodes);
     history_sort_by_run(history);
     const size_t recorded_count = history->count;
     add_runs(history, nodes);

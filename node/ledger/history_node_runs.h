@@ -2,6 +2,9 @@
 //
 // Each node fires such a job for itself, so the ledger has records only of the tasks. The row of the run is
 // derived here, and so is a row for each node that should have a task but has written nothing.
+//
+// Nodes that follow their own upstream tasks fire at different times, so an edit of the triggers can fall
+// between them. Their tasks then differ in schedule version, and form one run under the earliest.
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 

@@ -147,13 +147,35 @@ static const struct history_item *find_run(const struct api *api, struct answer 
     return NULL;
 }
 
+// Lists the run that the item's tasks belong to, if it began under an earlier schedule (history_node_runs.h).
+// Returns true in that case, and `item` is then no longer valid.
+static bool defer_to_earlier_run(struct api *api, const struct history *history,
+                                 const struct summaries_item *item)
+{
+    const struct attempts_key key = attempts_key_of(&item->run, item->run.due_ms);
+    for (size_t i = 0; i < history->count; i++) {
+        const struct history_item *task = &history->items[i];
+        struct attempts_key own = task->key;
+        struct ledger_occurrence run = item->run;
+        own.target = key.target;
+        run.schedule_version = history_run_key(task).schedule_version;
+        if (run.schedule_version == key.schedule_version || task->incarnation != run.incarnation ||
+            strcmp(task->job, run.job) != 0 || attempts_key_compare(&own, &key) != 0)
+            continue;
+        summaries_note(api->ingest->sources, &run, item->has_failure ? LEDGER_FAILED : LEDGER_OK);
+        return true;
+    }
+    return false;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct api *api, struct answer *answer, const struct job *job, struct summaries_item *item)
 {
     const struct history_item *run = find_run(api, answer, &item->run);
     const uint64_t now_ms = api->self->now_ms;
     if (!run)
-        return !answer->unreachable_count && now_ms - item->noted_ms > RECHECK_MS_MAX;
+        return defer_to_earlier_run(api, &answer->history, item) ||
+               (!answer->unreachable_count && now_ms - item->noted_ms > RECHECK_MS_MAX);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = summaries_of(api)->written;

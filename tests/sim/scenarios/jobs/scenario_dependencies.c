@@ -378,6 +378,61 @@ static void dependency_cycle_is_rate_limited(void **state)
     scenario_end(sim);
 }
 
+struct row_counts {
+    size_t runs, ok_tasks, missed_tasks;
+};
+
+static void count_row(const struct control_reply *reply, void *context)
+{
+    struct row_counts *counts = context;
+    if (reply->kind != CONTROL_REPLY_RUN)
+        return;
+    counts->runs += !reply->is.run.is_task;
+    counts->ok_tasks += reply->is.run.is_task && reply->is.run.status == LEDGER_OK;
+    counts->missed_tasks += reply->is.run.is_task && reply->is.run.status == LEDGER_MISSED;
+}
+
+static void assert_rows(struct sim_node *node, struct row_counts expected)
+{
+    struct row_counts counts = {0};
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/b", .run = ""},
+                     count_row, &counts);
+    assert_int_equal(counts.runs, expected.runs);
+    assert_int_equal(counts.ok_tasks, expected.ok_tasks);
+    assert_int_equal(counts.missed_tasks, expected.missed_tasks);
+}
+
+// n3 has to repeat its task of `a`, which then ends after the edit.
+static void task_that_starts_after_an_edit_belongs_to_the_same_run(void **state)
+{
+    (void)state;
+    static const struct definition_trigger AFTER_ANY_A = {
+        .kind = DEFINITION_AFTER, .jobs = A, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
+    struct sim *sim = scenario_begin(136, 3, "2026-09-22 02:29:00");
+    struct sim_job b = {.name = "b", .waits = &AFTER_A, .spread = DEFINITION_SPREAD_ALL};
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "a",
+                                                     .every_ms = HOURS(24),
+                                                     .anchor_ms = scenario_time("2026-09-22 02:30:00"),
+                                                     .work = {"for=60000"},
+                                                     .spread = DEFINITION_SPREAD_ALL});
+    scenario_define(sim->nodes[0], &b);
+    scenario_define(sim->nodes[0], &JOB_C);
+    scenario_until(sim, "2026-09-22 02:30:30");
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, SECONDS(5));
+    sim_node_switch_on(sim->nodes[2]);
+    scenario_until(sim, "2026-09-22 02:31:15");
+    assert_int_equal(scenario_starts(sim, "b"), 2);
+    b.waits = &AFTER_ANY_A;
+    scenario_define(sim->nodes[0], &b);
+    for (size_t i = 0; i < 2; i++) {
+        sim_run(sim, i ? MINUTES(70) : MINUTES(3));
+        assert_rows(sim->nodes[i], (struct row_counts){.runs = 1, .ok_tasks = 3});
+        assert_int_equal(scenario_starts(sim, "c"), 1);
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -396,6 +451,7 @@ int main(void)
         cmocka_unit_test(range_of_missed_due_times_is_one_alert),
         cmocka_unit_test(failing_alert_jobs_do_not_trigger_each_other),
         cmocka_unit_test(dependency_cycle_is_rate_limited),
+        cmocka_unit_test(task_that_starts_after_an_edit_belongs_to_the_same_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
