@@ -1,7 +1,9 @@
 #include "node/core/ingest/retired_causes.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
@@ -169,6 +171,40 @@ void retired_causes_collect(struct ingest *ingest, struct retired_item *item, co
             collect_upstream(&of, zone);
     }
     item->is_collected = true;
+}
+
+// Returns true if the trigger goes by the results of whole runs, so that it fires here whenever it does on
+// another node.
+static bool follows_whole_runs(const struct ingest *ingest, const struct definition_trigger *trigger)
+{
+    for (size_t i = 0; trigger->kind == DEFINITION_AFTER && i < ingest->jobs->count; i++) {
+        const struct job *job = ingest->jobs->items[i];
+        for (size_t k = 0; job->row && job->spec.is_per_node && k < trigger->job_count; k++)
+            if (upstream_matches(trigger->jobs[k], job->name, job->spec.is_hook))
+                return false;
+    }
+    return trigger->kind == DEFINITION_AFTER;
+}
+
+void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,
+                                   const struct history *history)
+{
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
+    int64_t since_ms = MAX_OF(item->since_ms, item->until_ms - RETIRED_MISSED_MS);
+    since_ms = MAX_OF(since_ms, stamp_wall_ms(former->former->nodes_since));
+    since_ms = MAX_OF(since_ms, self ? directory_node_joined_ms(self) : 0);
+    for (uint16_t i = 0; i < item->trigger_count; i++) {
+        const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
+        const size_t count = follows_whole_runs(ingest, of.trigger) ? history->count : 0;
+        for (size_t k = 0; k < count; k++) {
+            const struct history_item *row = &history->items[k];
+            const int64_t at_ms = MIN_OF(history_time_ms(row), item->until_ms);
+            if (row->run_count && at_ms > since_ms && row->incarnation == item->incarnation &&
+                row->key.schedule_version == item->schedule_version && row->key.trigger == i &&
+                attempts_is_event(&row->key))
+                add_cause(&of, &row->key.cause, (struct retired_cause){.root = row->root, .at_ms = at_ms});
+        }
+    }
 }
 
 // Returns the wall time before which the job's records may have been deleted.

@@ -34,6 +34,10 @@ struct retired_causes {
 // stand-in for the job under the retired definition.
 void retired_causes_collect(struct ingest *ingest, struct retired_item *item, const struct job *former,
                             const struct zone *zone);
+// Adds the upstream results for which other nodes ran their task of a per-node job, according to `history`. A
+// node that was offline until after the edit is no longer sent those results.
+void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,
+                                   const struct history *history);
 // Marks the causes as settled for which `history` has a record, or may have had one that is deleted by now.
 // `is_complete` says that the peers were queried too.
 void retired_causes_match(struct ingest *ingest, struct retired_item *item, const struct history *history,

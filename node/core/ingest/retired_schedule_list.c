@@ -116,6 +116,8 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
             raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
     }
     item.added_ms = ingest->self->now_ms;
+    item.was_missed = is_present && item.is_per_node && job->spec.has_dependencies &&
+                      ingest->self->is_ready && item.until_ms < ingest->self->wall_ms - RETIRED_FIRST_MS;
     // An event must be noted before it expires
     const bool has_causes = is_present && job->spec.has_event_trigger;
     item.check_ms = ingest->self->now_ms + (has_causes ? 0 : RETIRED_FIRST_MS);

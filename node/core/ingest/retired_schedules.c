@@ -160,8 +160,11 @@ static void send_query(struct ingest *ingest, struct answer *answer, const struc
     for (size_t i = 0; i < item->trigger_count && !item->is_idle; i++)
         since_ms = MIN_OF(since_ms, item->decided_ms[i]);
     since_ms = MIN_OF(since_ms, retired_causes_first_ms(&item->causes) - RETIRED_OPEN_MS);
+    if (item->was_missed)
+        since_ms = MIN_OF(since_ms, item->until_ms - RETIRED_MISSED_MS - RETIRED_OPEN_MS);
     // The record of a cause is filed under the time at which it was written
-    const int64_t until_ms = MAX_OF(item->until_ms, has_causes(item) ? ingest->self->wall_ms : 0);
+    const int64_t until_ms =
+        MAX_OF(item->until_ms, has_causes(item) || item->was_missed ? ingest->self->wall_ms : 0);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
                                  .job = answer->job,
                                  .since_ms = since_ms,
@@ -193,7 +196,8 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
     int outcome = view_init(&view, ingest, item);
     if (!outcome)
         retired_causes_collect(ingest, item, &view.job, view.zone);
-    const bool has_work = !outcome && (has_causes(item) || !(item->is_idle || is_done(&view)));
+    const bool has_work =
+        !outcome && (has_causes(item) || item->was_missed || !(item->is_idle || is_done(&view)));
     if (outcome == VIEW_OBSOLETE)
         retired_remove(&ingest->retired, item);
     else if (ingest->self->now_ms < item->added_ms + RETIRED_FIRST_MS)
@@ -553,7 +557,8 @@ static bool needs_peers(const struct ingest *ingest, const struct item_view *vie
         view->item->has_claims || has_causes(view->item) || has_open_claims(ingest, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
-    return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unknown);
+    return answer->local &&
+           (view->item->was_missed || (needs && (!view->job.spec.is_per_node || view->item->is_end_unknown)));
 }
 
 void retired_on_reply(struct ingest *ingest, struct answer *answer)
@@ -569,6 +574,10 @@ void retired_on_reply(struct ingest *ingest, struct answer *answer)
     } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);
+        if (item->was_missed && !answer->local) {
+            retired_causes_collect_missed(ingest, item, &view.job, &answer->history);
+            item->was_missed = false;
+        }
         retired_causes_match(ingest, item, &answer->history, !answer->local);
         use_peers = needs_peers(ingest, &view, answer);
         if (!use_peers && is_responsible(ingest, &view))

@@ -48,6 +48,8 @@ enum {
     // A live node's claim counts as abandoned if, after this long, its run is neither in progress nor waiting
     // to start
     RETIRED_GRACE_MS = 180000,
+    // How far before the schedule's end a node that was offline searches the other nodes' tasks
+    RETIRED_MISSED_MS = 24 * 3600 * 1000,
     RETIRED_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
 };
 
@@ -61,7 +63,8 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool is_per_node;            // the schedule was per-node
     bool has_claims;             // some of the schedule's claims still have no outcome
     bool is_collected;           // `causes` has been filled once
-    bool is_idle;                // all work is done, and the item stays only because causes may arrive late
+    bool was_missed; // this node learned of the edit late, and has yet to look at the other nodes' tasks
+    bool is_idle;    // all work is done, and the item stays only because causes may arrive late
     struct retired_causes causes;
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];

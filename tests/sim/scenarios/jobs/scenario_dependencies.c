@@ -433,6 +433,32 @@ static void task_that_starts_after_an_edit_belongs_to_the_same_run(void **state)
     scenario_end(sim);
 }
 
+static void node_that_was_offline_during_an_edit_records_the_runs_that_it_missed(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_OTHER = {.kind = DEFINITION_EVENT, .name = "main/other"};
+    for (size_t variant = 0; variant < 2; variant++) {
+        struct sim *sim = scenario_begin(137, 5, "2026-09-22 10:00:20");
+        struct sim_job b = {.name = "b", .waits = &AFTER_A, .spread = DEFINITION_SPREAD_ALL};
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "a", .waits = &ON_GO, .node = "n1"});
+        scenario_define(sim->nodes[0], &b);
+        for (size_t i = 0; i < 3; i++) {
+            sim_run(sim, MINUTES(1));
+            if (i == 1)
+                sim_node_power_cut(sim->nodes[4]);
+            emit_go(sim->nodes[0], MINUTES(1));
+        }
+        sim_run(sim, MINUTES(1));
+        b.waits = &ON_OTHER;
+        scenario_define(sim->nodes[0], &b);
+        sim_run(sim, variant ? MINUTES(90) : MINUTES(5));
+        sim_node_switch_on(sim->nodes[4]);
+        sim_run(sim, MINUTES(5));
+        assert_rows(sim->nodes[0], (struct row_counts){.runs = 3, .ok_tasks = 13, .missed_tasks = 2});
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +478,7 @@ int main(void)
         cmocka_unit_test(failing_alert_jobs_do_not_trigger_each_other),
         cmocka_unit_test(dependency_cycle_is_rate_limited),
         cmocka_unit_test(task_that_starts_after_an_edit_belongs_to_the_same_run),
+        cmocka_unit_test(node_that_was_offline_during_an_edit_records_the_runs_that_it_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
