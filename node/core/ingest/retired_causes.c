@@ -133,6 +133,27 @@ static void collect_upstream(const struct collection *of, const struct zone *zon
     trigger_free(window);
 }
 
+// Returns true if the job's present schedule has the same join, which takes over the open keys.
+static bool is_join_continued(const struct collection *of, uint64_t id)
+{
+    const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
+    return job && job->row && of->index < job->trigger_count &&
+           stored_joins_id(of->ingest->sources, job, of->index) == id;
+}
+
+static void collect_open_keys(const struct collection *of)
+{
+    const struct stored_joins *stored = &of->ingest->sources->stored_joins;
+    const uint64_t id = stored_joins_id(of->ingest->sources, of->former, of->index);
+    const size_t count = is_join_continued(of, id) ? 0 : stored->count;
+    for (size_t i = 0; i < count; i++) {
+        const struct stored_joins_key *key = &stored->keys[i];
+        if (key->join == id && key->schedule_version == of->item->schedule_version)
+            add_cause(of, &key->cause,
+                      (struct retired_cause){.root = key->root, .at_ms = of->item->until_ms});
+    }
+}
+
 // A node that was cut off brings its events along for as long as they are valid. Upstream results and member
 // changes are of interest only when they are fresh.
 static int64_t arrival_until_ms(const struct retired_item *item, enum definition_trigger_kind kind)
@@ -161,6 +182,8 @@ void retired_causes_collect(struct ingest *ingest, struct retired_item *item, co
     causes->count = kept;
     for (uint16_t i = 0; i < item->trigger_count; i++) {
         const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
+        if (of.trigger->kind == DEFINITION_AFTER && of.trigger->all)
+            collect_open_keys(&of);
         if (of.trigger->kind == DEFINITION_EVENT)
             collect_events(&of);
         else if (item->is_collected && ingest->self->wall_ms > arrival_until_ms(item, of.trigger->kind))

@@ -4,7 +4,7 @@
 // The next schedule takes only causes that arise after it. The job's owner counts those that it saw waiting
 // (triggers/dropped_causes.h). That leaves the ones that arose while the job had no owner, or that reached
 // the owner after the edit. Each gets a skip record under its own occurrence id, so a result from a node that
-// did run it outranks the record.
+// did run it outranks the record. The same holds for the open keys of a join that the next schedule lacks.
 #ifndef NODE_CORE_INGEST_RETIRED_CAUSES_H
 #define NODE_CORE_INGEST_RETIRED_CAUSES_H
 

@@ -4,6 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/occurrence_id.h"
 
@@ -14,7 +15,7 @@
 enum {
     UPDATE_MS = 10 * 1000,
     BURST_MS = 3600 * 1000, // JOINS_BURST_MAX applies to keys up to this age
-    SAVE_MS = 60 * 1000,    // a key is saved once it has been open this long
+    SAVE_MS = 60 * 1000,    // a key is written to disk once it has been open this long
 };
 
 static_assert(STORED_JOINS_KEY_MAX >= 2 * JOINS_BURST_MAX, "the owner needs time to give up the excess");
@@ -34,6 +35,7 @@ struct group { // the first result of each upstream job for one key
     bool is_open;
     bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
     bool is_excess;
+    bool is_inherited; // the key was opened before the job had its present schedule, and was tracked then
 };
 
 // Orders the newest key first, and the results of one key by their end.
@@ -126,7 +128,7 @@ static bool is_manual(const struct group *group)
 static bool find_awaited(const struct trigger_sources *sources, const struct job *job,
                          const struct upstream_trigger *of, const struct group *group, uint8_t *ret_index)
 {
-    if (is_manual(group) || opened_ms(group) <= stamp_wall_ms(job->spec.since))
+    if (is_manual(group) || (opened_ms(group) <= stamp_wall_ms(job->spec.since) && !group->is_inherited))
         return false;
     for (size_t i = 0; i < of->trigger->job_count; i++) {
         const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
@@ -241,12 +243,23 @@ static bool has_run(const struct trigger_sources *sources, const struct job *job
     return stored_joins_has_run(sources, job, of->index, &cause);
 }
 
+static bool is_inherited(const struct trigger_sources *sources, const struct job *job,
+                         const struct upstream_trigger *of, uint64_t id, const struct group *group)
+{
+    if (!group->is_open || opened_ms(group) > of->since_ms)
+        return false;
+    const struct stored_joins_key key = {.join = id, .cause = upstream_join_cause(of, &group->key)};
+    const struct attempts_key run = cause_key(sources, job, of->index, &key.cause);
+    return stored_joins_is_listed(&sources->stored_joins, &key) && !cause_ran_before_edit(job, &run);
+}
+
 // Decides for each group whether it is open, and remembers in its results if that is certain.
 static void classify(const struct trigger_sources *sources, const struct job *job,
                      const struct upstream_trigger *of, struct group *groups, size_t count)
 {
     const int64_t known_ms = known_since_ms(sources->self, job, job->triggers[of->index].join);
     const uint64_t bit = UINT64_C(1) << (job_hash_of(job->name, job->incarnation).b[0] + of->index) % 64;
+    const uint64_t id = stored_joins_id(sources, job, of->index);
     size_t open_count = 0;
     for (struct group *group = groups; group < groups + count; group++) {
         uint8_t awaited = 0;
@@ -254,6 +267,7 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
         for (size_t k = 0; k < of->trigger->job_count; k++)
             was_certain |= group->first[k] && group->first[k]->open_for & bit;
         group->is_open = group->count < of->trigger->job_count && !has_run(sources, job, of, group);
+        group->is_inherited = is_inherited(sources, job, of, id, group);
         group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
                             find_awaited(sources, job, of, group, &awaited);
         open_count += group->is_open;
@@ -266,22 +280,24 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
     }
 }
 
-// Saves the keys that have certainly been open for SAVE_MS, and removes the saved keys that are complete. A
+// Saves the keys that are certainly open, and removes the saved keys that are complete. A
 // saved key beyond the limits that is no longer certain is left to stored_joins_check(), which asks the disk.
 static void save_open(struct trigger_sources *sources, const struct job *job,
                       const struct upstream_trigger *of, const struct group *groups, size_t count)
 {
     struct stored_joins *stored = &sources->stored_joins;
-    const uint64_t id = stored_joins_id(job, of->index);
+    const uint64_t id = stored_joins_id(sources, job, of->index);
     for (const struct group *group = groups; group < groups + count; group++) {
         if (!group->is_certain && !stored->count)
             continue;
-        struct stored_joins_key key = {
-            .join = id, .cause = upstream_join_cause(of, &group->key), .root = group->key.root};
+        struct stored_joins_key key = {.join = id,
+                                       .cause = upstream_join_cause(of, &group->key),
+                                       .root = group->key.root,
+                                       .schedule_version = job->spec.schedule_version,
+                                       .is_recent = opened_ms(group) >= sources->self->wall_ms - SAVE_MS};
         if (!group->is_open)
             stored_joins_remove(stored, &key);
-        else if (group->is_certain && opened_ms(group) < sources->self->wall_ms - SAVE_MS &&
-                 find_awaited(sources, job, of, group, &key.awaited))
+        else if (group->is_certain && find_awaited(sources, job, of, group, &key.awaited))
             stored_joins_save(stored, &key);
         else if (group->is_certain || !group->is_excess)
             stored_joins_keep(stored, &key);

@@ -48,7 +48,8 @@ struct joins_wait {
 
 // Returns true if `job` names an upstream job that does not exist, or else has a join that is waiting. The
 // oldest key since the last complete one is reported. Keys that only manual runs have opened are ignored, and
-// so are those from before the join or the awaited job had its present schedule. Takes constant time.
+// so are those from before the job had this join or the awaited job its present schedule. Takes constant
+// time.
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
 
 // Returns the keys to give up: the open keys beyond the limits, which stay pinned until the job has a record

@@ -11,13 +11,15 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/definition.h"
 
 #include <string.h>
 
 enum {
     RECENT_MS = 3600 * 1000, // a restart loads the runs that results up to this age have triggered
     WRITE_MS = 5000,
-    QUERY_COUNT_MAX = 64, // no further join starts reading from disk while this many queries are in progress
+    LINGER_MS = 60 * 1000, // an unneeded key stays listed this long, so that retired_causes.c finds it
+    QUERY_COUNT_MAX = 64,  // no further join starts reading from disk while this many queries are in progress
 };
 
 // --- reading older runs from disk ---
@@ -100,15 +102,15 @@ static const struct completions_downstream *find_reader(struct trigger_sources *
     return NULL;
 }
 
-// Returns true if the row shows that the join has handled the row's cause. A per-node join does so on each
-// node separately.
+// Returns true if the row shows that the join has handled the row's cause, under any schedule version. A
+// per-node join does so on each node separately.
 static bool is_run_of(const struct trigger_sources *sources, const struct completions_downstream *reader,
                       const struct event_row *row)
 {
     const struct ledger_occurrence *run = row_occurrence(row);
     const struct job *job = reader->job;
     return strcmp(run->job, job->name) == 0 && run->incarnation == job->incarnation &&
-           run->schedule_version == job->spec.schedule_version && run->trigger == reader->trigger &&
+           run->trigger == reader->trigger &&
            (!job->spec.is_per_node || node_id_equal(&run->target, &sources->self->id)) &&
            !(row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason));
 }
@@ -119,8 +121,9 @@ static void note_fired(const struct trigger_sources *sources, const struct compl
     const struct hash *cause = &row_occurrence(row)->cause;
     struct trigger_join *join = reader->job->triggers[reader->trigger].join;
     join->read_ms = join->read_count++ ? MIN_OF(join->read_ms, row_written_ms(row)) : row_written_ms(row);
-    if (is_run_of(sources, reader, row) && join->fired_count < COUNT_OF(join->fired) &&
-        !has_fired(join, cause))
+    if (is_run_of(sources, reader, row) &&
+        row_occurrence(row)->schedule_version == reader->job->spec.schedule_version &&
+        join->fired_count < COUNT_OF(join->fired) && !has_fired(join, cause))
         join->fired[join->fired_count++] = *cause;
 }
 
@@ -133,7 +136,7 @@ void stored_joins_row(struct trigger_sources *sources, uint64_t query, const str
         fleet_is_expelled(sources->fleet, &row->signer))
         return;
     if (reader->job->triggers[reader->trigger].join->is_recalled) { // the row answers stored_joins_check()
-        const struct stored_joins_key key = {.join = stored_joins_id(reader->job, reader->trigger),
+        const struct stored_joins_key key = {.join = stored_joins_id(sources, reader->job, reader->trigger),
                                              .cause = row_occurrence(row)->cause};
         if (is_run_of(sources, reader, row))
             stored_joins_remove(&sources->stored_joins, &key);
@@ -162,10 +165,15 @@ void stored_joins_rows_done(struct trigger_sources *sources, uint64_t query)
 
 // --- the list of open keys ---
 
-uint64_t stored_joins_id(const struct job *job, uint16_t trigger)
+uint64_t stored_joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
 {
-    return bytes_load(job_hash_of(job->name, job->incarnation).b, 8) ^ job->spec.schedule_version << 16 ^
-           trigger;
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    const struct hash settings =
+        definition_schedule(&(struct definition){.triggers = &definition->triggers[trigger],
+                                                 .trigger_count = 1,
+                                                 .zone = definition->zone,
+                                                 .spread = definition->spread});
+    return bytes_load(job_hash_of(job->name, job->incarnation).b, 8) ^ bytes_load(settings.b, 8) ^ trigger;
 }
 
 static int compare_keys(const void *left, const void *right)
@@ -194,17 +202,26 @@ static bool is_of(const struct stored_joins *stored, size_t at, uint64_t join)
     return at < stored->count && stored->keys[at].join == join;
 }
 
+bool stored_joins_is_listed(const struct stored_joins *stored, const struct stored_joins_key *key)
+{
+    size_t at = 0;
+    return find_key(stored, key, &at);
+}
+
 void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key)
 {
     size_t at = 0;
     if (!find_key(stored, key, &at)) {
         if (is_of(stored, first_of(stored, key->join) + STORED_JOINS_KEY_MAX - 1, key->join))
             return;
-        *SORTED_INSERT(stored->keys, stored->count, stored->capacity, at) = *key;
-        stored->is_unwritten = true;
+        *SORTED_INSERT(stored->keys, stored->count, stored->capacity, at) =
+            (struct stored_joins_key){.is_recent = true};
     }
-    stored->is_unwritten |= stored->keys[at].awaited != key->awaited;
+    const struct stored_joins_key before = stored->keys[at];
+    stored->is_unwritten |= !key->is_recent && (before.is_recent || before.awaited != key->awaited ||
+                                                before.schedule_version != key->schedule_version);
     stored->keys[at] = *key;
+    stored->keys[at].is_recent &= before.is_recent;
     stored->keys[at].is_needed = true;
 }
 
@@ -215,6 +232,8 @@ void stored_joins_keep(struct stored_joins *stored, const struct stored_joins_ke
         return;
     stored->keys[at].is_needed = true;
     stored->keys[at].is_forgotten = false;
+    stored->is_unwritten |= stored->keys[at].schedule_version != key->schedule_version;
+    stored->keys[at].schedule_version = key->schedule_version;
 }
 
 void stored_joins_remove(struct stored_joins *stored, const struct stored_joins_key *key)
@@ -222,8 +241,8 @@ void stored_joins_remove(struct stored_joins *stored, const struct stored_joins_
     size_t at = 0;
     if (!find_key(stored, key, &at))
         return;
+    stored->is_unwritten |= !stored->keys[at].is_recent;
     SORTED_REMOVE(stored->keys, stored->count, at);
-    stored->is_unwritten = true;
 }
 
 // Returns true once the node has had time to receive what happened while it was stopped.
@@ -236,7 +255,7 @@ void stored_joins_check(struct trigger_sources *sources, const struct job *job, 
 {
     struct stored_joins *stored = &sources->stored_joins;
     struct trigger_join *join = job->triggers[trigger].join;
-    const uint64_t id = stored_joins_id(job, trigger);
+    const uint64_t id = stored_joins_id(sources, job, trigger);
     const bool may_query = has_synced(sources->self) && !join->query_count;
     for (size_t i = first_of(stored, id); is_of(stored, i, id); i++) {
         struct stored_joins_key *key = &stored->keys[i];
@@ -258,7 +277,7 @@ size_t stored_joins_list_forgotten(const struct trigger_sources *sources, const 
                                    uint16_t trigger, struct stored_joins_key *ret_keys)
 {
     const struct stored_joins *stored = &sources->stored_joins;
-    const uint64_t id = stored_joins_id(job, trigger);
+    const uint64_t id = stored_joins_id(sources, job, trigger);
     const size_t upstream_count = jobs_definition(sources->jobs, job)->triggers[trigger].job_count;
     size_t count = 0;
     if (job->triggers[trigger].join->query_count)
@@ -276,7 +295,9 @@ static void remove_unneeded(struct stored_joins *stored, const struct self *self
 {
     size_t kept = 0;
     for (size_t i = 0; i < stored->count; i++) {
-        if (!stored->keys[i].is_needed && has_synced(self))
+        if (stored->keys[i].is_needed)
+            stored->keys[i].needed_ms = self->now_ms;
+        if (self->now_ms - stored->keys[i].needed_ms > LINGER_MS && has_synced(self))
             continue;
         stored->keys[kept] = stored->keys[i];
         stored->keys[kept++].is_needed = false;
@@ -294,7 +315,10 @@ void stored_joins_write(struct trigger_sources *sources)
         return;
     for (size_t i = 0; i < stored->count; i++) {
         const struct stored_joins_key *key = &stored->keys[i];
+        if (key->is_recent)
+            continue;
         buffer_add_u64(&value, key->join);
+        buffer_add_u64(&value, key->schedule_version);
         buffer_add(&value, key->cause.b, HASH_SIZE);
         buffer_add_u64(&value, (uint64_t)key->root.time_ms);
         buffer_add(&value, key->root.cause.b, HASH_SIZE);
@@ -307,10 +331,11 @@ void stored_joins_write(struct trigger_sources *sources)
 
 void stored_joins_load(struct stored_joins *stored, struct bytes value)
 {
-    enum { ITEM_SIZE = 2 * 8 + 2 * HASH_SIZE + 1 };
+    enum { ITEM_SIZE = 3 * 8 + 2 * HASH_SIZE + 1 };
     struct reader reader = reader_of(value);
     for (size_t i = 0; i < value.size / ITEM_SIZE; i++) {
         struct stored_joins_key key = {.join = reader_u64(&reader)};
+        key.schedule_version = reader_u64(&reader);
         reader_copy(&reader, key.cause.b, HASH_SIZE);
         key.root.time_ms = (int64_t)reader_u64(&reader);
         reader_copy(&reader, key.root.cause.b, HASH_SIZE);

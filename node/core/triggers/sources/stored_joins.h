@@ -5,6 +5,9 @@
 //
 // An open key may be older than those runs. The owner and the replicas therefore also save a list of the open
 // keys. The owner gives up a listed key if it has neither a result for it in memory nor a run on disk.
+//
+// The list also carries keys across an edit of the job's triggers. If the new schedule has the same join,
+// they stay open. Otherwise each gets a skip record (ingest/retired_causes.h).
 #ifndef NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 
@@ -29,9 +32,12 @@ struct stored_joins_key { // an open key of a join
     uint64_t join;        // see stored_joins_id()
     struct hash cause;    // of the run that the key would start
     struct ledger_root root;
-    uint8_t awaited;   // index of an upstream job that has no result for the key
-    bool is_forgotten; // its results are no longer in memory
-    bool is_needed;    // found to be open since the last stored_joins_write()
+    uint64_t schedule_version; // under which the key was last found open
+    uint64_t needed_ms;        // monotonic time at which `is_needed` was last set
+    uint8_t awaited;           // index of an upstream job that has no result for the key
+    bool is_recent;            // most keys complete within moments, so it is not written to disk yet
+    bool is_forgotten;         // its results are no longer in memory
+    bool is_needed;            // found to be open since the last stored_joins_write()
 };
 
 struct stored_joins {
@@ -56,8 +62,9 @@ void stored_joins_rows_done(struct trigger_sources *sources, uint64_t query);
 // The list of open keys. An update calls save, keep or remove for each key of a join that is in memory, then
 // stored_joins_check() for that join, and after all joins stored_joins_write().
 
-// Identifies the job's incarnation, schedule version and trigger.
-uint64_t stored_joins_id(const struct job *job, uint16_t trigger);
+// Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
+uint64_t stored_joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+bool stored_joins_is_listed(const struct stored_joins *stored, const struct stored_joins_key *key);
 void stored_joins_load(struct stored_joins *stored, struct bytes value); // the value of STORED_JOINS_META
 void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key);
 void stored_joins_keep(struct stored_joins *stored, const struct stored_joins_key *key);   // if it is listed

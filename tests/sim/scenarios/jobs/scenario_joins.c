@@ -392,6 +392,47 @@ static void per_node_join_fires_on_a_node_that_is_late(void **state)
     scenario_end(sim);
 }
 
+static void edit_that_ends_a_join_records_its_open_keys(void **state)
+{
+    (void)state;
+    for (size_t variant = 0; variant < 3; variant++) {
+        struct sim *sim = scenario_begin(12, 3, "2026-09-22 10:00:30");
+        struct sim_job join = {.name = "join", .waits = &BY_ROOT, .node = "n3"};
+        join.spread = variant == 2 ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
+        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
+        define(sim, join);
+        scenario_until(sim, "2026-09-22 10:06:10"); // the newest of the three keys is not on disk yet
+        join.waits = variant ? &AFTER_B : &BY_DAY;
+        define(sim, join);
+        sim_run(sim, MINUTES(15));
+        assert_int_equal(missed_count(sim->nodes[0]), 3);
+        scenario_end(sim);
+    }
+}
+
+static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
+{
+    (void)state;
+    for (size_t restarts = 0; restarts < 2; restarts++) {
+        struct sim *sim = scenario_begin(13, 1, "2026-09-22 10:00:30");
+        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+        scenario_until(sim, "2026-09-22 10:06:10");
+        const int64_t since_ms = wait_of(sim).since_ms;
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .not_before_ms = since_ms});
+        sim_run(sim, MINUTES(3));
+        if (restarts)
+            restart(sim->nodes[0]);
+        assert_int_equal(wait_of(sim).since_ms, since_ms);
+        assert_int_equal(missed_count(sim->nodes[0]), 0);
+        sim_run(sim, MINUTES(2 * JOINS_OPEN_MAX + 10));
+        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MAX);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -409,6 +450,8 @@ int main(void)
         cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
+        cmocka_unit_test(edit_that_ends_a_join_records_its_open_keys),
+        cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
