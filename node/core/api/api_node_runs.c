@@ -16,6 +16,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/local_cause.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -26,7 +27,6 @@
 enum {
     REQUEST_GRACE_MS = 15 * 1000, // time for the outcome of an expired run request to arrive
     DEFAULT_WINDOW_MS = 3600 * 1000,
-    UPSTREAM_SEARCH_MAX = 8, // upstream jobs examined per node and run
     // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
     ABANDONED_MS = 60 * 1000,
 };
@@ -88,33 +88,6 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
 };
 
-// Returns true if, on this node, the trigger follows a file change or a boot of the same node, directly or
-// through other jobs on every node. The runs that such a cause starts on another node have no task here.
-static bool follows_local_cause(const struct api *api, const struct definition_trigger *trigger,
-                                const struct directory_node *node)
-{
-    const struct job *upstream[UPSTREAM_SEARCH_MAX] = {0};
-    size_t count = 0;
-    const struct definition_trigger *triggers = trigger;
-    for (size_t trigger_count = 1, next = 0;; next++) {
-        for (const struct definition_trigger *each = triggers; each < triggers + trigger_count; each++) {
-            if (next && (each->kind == DEFINITION_FILE || each->kind == DEFINITION_BOOT))
-                return true;
-            for (size_t i = 0; each->kind == DEFINITION_AFTER && i < each->job_count; i++) {
-                const struct job *job = jobs_find(api->jobs, each->jobs[i]);
-                if (count < UPSTREAM_SEARCH_MAX && job && job->row && job->spec.is_per_node &&
-                    jobs_runs_on(api->jobs, job, &node->id))
-                    upstream[count++] = job;
-            }
-        }
-        if (next == count)
-            return false;
-        const struct definition *definition = jobs_definition(api->jobs, upstream[next]);
-        triggers = definition->triggers;
-        trigger_count = definition->trigger_count;
-    }
-}
-
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
 {
     const struct grouping *grouping = context;
@@ -134,7 +107,8 @@ static struct node_id *find_expected(const void *context, const struct history_i
         run->key.trigger < definition->trigger_count ? &definition->triggers[run->key.trigger] : NULL;
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        if (jobs_reaches(&reach, node) && !(may_be_local && follows_local_cause(api, trigger, node)) &&
+        if (jobs_reaches(&reach, node) &&
+            !(may_be_local && local_cause_is_followed(api->jobs, trigger, &node->id)) &&
             fleet_state_of(api->fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(api->fleet, node) &&
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&

@@ -4,6 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/occurrence_id.h"
@@ -22,19 +23,22 @@ static_assert(STORED_JOINS_KEY_MAX >= 2 * JOINS_BURST_MAX, "the owner needs time
 
 // --- grouping results by key ---
 
-struct entry { // a result that fits one upstream job of a join
+struct entry { // a result of one upstream job of a join
     struct upstream_key key;
     size_t upstream; // index in the trigger's list of jobs
     struct completions_item *item;
 };
 
-struct group { // the first result of each upstream job for one key
+struct group { // the first fitting result of each upstream job for one key
     struct upstream_key key;
     struct completions_item *first[LIMIT_UPSTREAM_COUNT_MAX];
     size_t count;
+    uint32_t ended; // bit set of the upstream jobs that have a result with any outcome
     bool is_open;
     bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
     bool is_excess;
+    bool is_foreign; // the root may be a file change or a boot on another node, which leaves this one no task
+                     // to wait for
     bool is_inherited; // the key was opened before the job had its present schedule, and was tracked then
 };
 
@@ -60,7 +64,7 @@ static size_t list_entries(const struct upstream_trigger *of, const struct compl
         size_t upstream = 0;
         while (upstream < of->trigger->job_count && strcmp(of->trigger->jobs[upstream], result->job) != 0)
             upstream++;
-        if (upstream == of->trigger->job_count || !upstream_fits(of->trigger, result->status))
+        if (upstream == of->trigger->job_count)
             continue;
         if (!count || !upstream_has_key(result, &key))
             key = upstream_key_of(of, result);
@@ -105,13 +109,18 @@ static size_t list_groups(const struct upstream_trigger *of, const struct comple
         if (!count || !upstream_has_key(&entry->item->result, &groups[count - 1].key))
             groups[count++].key = entry->key;
         struct group *group = &groups[count - 1];
-        if (group->first[entry->upstream])
+        group->ended |= 1U << entry->upstream;
+        if (group->first[entry->upstream] || !upstream_fits(of->trigger, entry->item->result.status))
             continue;
         group->first[entry->upstream] = entry->item;
         group->count++;
     }
-    qsort(groups, count, sizeof *groups, compare_groups);
-    return count;
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (groups[i].count)
+            groups[kept++] = groups[i];
+    qsort(groups, kept, sizeof *groups, compare_groups);
+    return kept;
 }
 
 // --- what a join waits for ---
@@ -124,20 +133,35 @@ static bool is_manual(const struct group *group)
     return true;
 }
 
+// Returns the bit set of the join's upstream jobs that follow this node's own file changes or boots.
+static uint32_t find_local_upstreams(const struct trigger_sources *sources, const struct job *job,
+                                     uint16_t trigger)
+{
+    static_assert(LIMIT_UPSTREAM_COUNT_MAX <= 32, "one bit per upstream job");
+    uint32_t local = 0;
+    for (size_t i = 0; job->spec.is_per_node; i++) {
+        // The lookup is repeated so that the searches cannot evict the definition from the cache
+        const struct upstream_trigger of = completions_trigger(sources, job, trigger);
+        if (of.window || i == of.trigger->job_count)
+            break;
+        const struct definition_trigger single = {
+            .kind = DEFINITION_AFTER, .jobs = &of.trigger->jobs[i], .job_count = 1};
+        local |= (uint32_t)local_cause_is_followed(sources->jobs, &single, &sources->self->id) << i;
+    }
+    return local;
+}
+
 // Finds an upstream job from which the group can expect a result. Returns false if there is none.
 static bool find_awaited(const struct trigger_sources *sources, const struct job *job,
                          const struct upstream_trigger *of, const struct group *group, uint8_t *ret_index)
 {
-    if (is_manual(group) || (opened_ms(group) <= stamp_wall_ms(job->spec.since) && !group->is_inherited))
+    if (is_manual(group) || group->is_foreign ||
+        (opened_ms(group) <= stamp_wall_ms(job->spec.since) && !group->is_inherited))
         return false;
     for (size_t i = 0; i < of->trigger->job_count; i++) {
         const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
         if (group->first[i] || !upstream || time_of(group) <= stamp_wall_ms(upstream->spec.since))
             continue;
-        // After a file change or a boot on another node, this node has no upstream task to wait for
-        if (!of->window && !group->key.root.time_ms && job->spec.is_per_node && upstream->row &&
-            upstream->spec.is_per_node && jobs_runs_on(sources->jobs, upstream, &sources->self->id))
-            return false;
         *ret_index = (uint8_t)i;
         return true;
     }
@@ -243,14 +267,21 @@ static bool has_run(const struct trigger_sources *sources, const struct job *job
     return stored_joins_has_run(sources, job, of->index, &cause);
 }
 
+static bool is_listed(const struct trigger_sources *sources, const struct upstream_trigger *of, uint64_t id,
+                      const struct group *group)
+{
+    const struct stored_joins_key key = {.join = id, .cause = upstream_join_cause(of, &group->key)};
+    return stored_joins_is_listed(&sources->stored_joins, &key);
+}
+
 static bool is_inherited(const struct trigger_sources *sources, const struct job *job,
                          const struct upstream_trigger *of, uint64_t id, const struct group *group)
 {
-    if (!group->is_open || opened_ms(group) > of->since_ms)
+    if (!group->is_open || opened_ms(group) > of->since_ms || !is_listed(sources, of, id, group))
         return false;
-    const struct stored_joins_key key = {.join = id, .cause = upstream_join_cause(of, &group->key)};
-    const struct attempts_key run = cause_key(sources, job, of->index, &key.cause);
-    return stored_joins_is_listed(&sources->stored_joins, &key) && !cause_ran_before_edit(job, &run);
+    const struct hash cause = upstream_join_cause(of, &group->key);
+    const struct attempts_key key = cause_key(sources, job, of->index, &cause);
+    return !cause_ran_before_edit(job, &key);
 }
 
 // Decides for each group whether it is open, and remembers in its results if that is certain.
@@ -260,6 +291,7 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
     const int64_t known_ms = known_since_ms(sources->self, job, job->triggers[of->index].join);
     const uint64_t bit = UINT64_C(1) << (job_hash_of(job->name, job->incarnation).b[0] + of->index) % 64;
     const uint64_t id = stored_joins_id(sources, job, of->index);
+    const uint32_t local = find_local_upstreams(sources, job, of->index);
     size_t open_count = 0;
     for (struct group *group = groups; group < groups + count; group++) {
         uint8_t awaited = 0;
@@ -267,6 +299,9 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
         for (size_t k = 0; k < of->trigger->job_count; k++)
             was_certain |= group->first[k] && group->first[k]->open_for & bit;
         group->is_open = group->count < of->trigger->job_count && !has_run(sources, job, of, group);
+        // A result of a local upstream job shows that the root is this node's. The list outlasts that result.
+        group->is_foreign = local && !group->key.root.time_ms && !(group->ended & local) &&
+                            !is_listed(sources, of, id, group);
         group->is_inherited = is_inherited(sources, job, of, id, group);
         group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
                             find_awaited(sources, job, of, group, &awaited);

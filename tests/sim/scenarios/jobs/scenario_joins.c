@@ -433,6 +433,46 @@ static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
     }
 }
 
+static bool is_waiting(struct sim_node *node)
+{
+    struct joins_wait wait = {0};
+    return joins_find_wait(&node->core->sources, jobs_find(&node->core->jobs, "main/join"), &wait);
+}
+
+// `b` fails on n2 only. In the second variant `a` runs on one node, so all nodes get its result for n2's
+// boot.
+static void per_node_join_after_a_boot_waits_only_on_that_node(void **state)
+{
+    (void)state;
+    static const char *const BOOT[] = {"main/boot"};
+    static const struct definition_trigger ON_BOOT = {.kind = DEFINITION_BOOT};
+    static const struct definition_trigger AFTER_BOOT = {
+        .kind = DEFINITION_AFTER, .jobs = BOOT, .job_count = 1};
+    for (size_t variant = 0; variant < 2; variant++) {
+        struct sim *sim = scenario_begin(14, 2, "2026-09-22 10:00:30");
+        const enum definition_spread all = DEFINITION_SPREAD_ALL;
+        bool is_in_status = false;
+        define(sim, (struct sim_job){.name = "boot", .waits = &ON_BOOT, .spread = all});
+        sim_run(sim, MINUTES(1));
+        define(sim, (struct sim_job){
+                        .name = "a", .waits = &AFTER_BOOT, .spread = variant ? DEFINITION_SPREAD_ONE : all});
+        define(sim, (struct sim_job){
+                        .name = "b", .waits = &AFTER_BOOT, .work = {"failing-node=2"}, .spread = all});
+        define(sim, (struct sim_job){
+                        .name = "join", .waits = &BY_ROOT, .spread = all, .expect_within_ms = MINUTES(5)});
+        sim_run(sim, MINUTES(1));
+        restart(sim->nodes[1]);
+        sim_run(sim, MINUTES(15));
+        assert_false(is_waiting(sim->nodes[0]));
+        assert_true(is_waiting(sim->nodes[1]));
+        scenario_request(sim->nodes[0],
+                         &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""}, find_join,
+                         &is_in_status);
+        assert_true(is_in_status);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +492,7 @@ int main(void)
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
         cmocka_unit_test(edit_that_ends_a_join_records_its_open_keys),
         cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
+        cmocka_unit_test(per_node_join_after_a_boot_waits_only_on_that_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
