@@ -209,6 +209,15 @@ static int copy_member(struct repeat *repeat, const struct frame_member *change)
                          repeat->job, kind, node ? node->name : "an unknown node", repeat->job);
 }
 
+// Returns true if the signer of a verified request may start commands on every node that the job selects.
+static bool reaches_all_nodes(const struct session *session, struct bytes record)
+{
+    struct envelope envelope;
+    return envelope_parse(record, &envelope) == 0 &&
+           scope_has_node(permission_find_scope(&session->trust.log, &envelope.signer),
+                          &session->view.signed_.definition.where);
+}
+
 static int copy_request(struct repeat *repeat, struct bytes record)
 {
     struct run_request *request = &repeat->request, old;
@@ -219,6 +228,10 @@ static int copy_request(struct repeat *repeat, struct bytes record)
             "that run of %s had its own arguments or variables for user %s, but the job now runs as "
             "another user; use `katydid run %s`",
             repeat->job, old.user, repeat->job);
+    if ((old.user[0] || old.data.size) && !reaches_all_nodes(&repeat->session, record))
+        return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
+                             "to some nodes, and a retry would lift that limit; use `katydid run %s`",
+                             repeat->job, repeat->job);
     request->has_arguments = old.has_arguments;
     request->arguments = old.arguments;
     request->argument_count = old.argument_count;
