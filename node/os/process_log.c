@@ -12,6 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "proto/base/unicode.h"
+
 static const char *prefix_of(enum effect_level level, bool for_journal)
 {
     static const char *const LEVELS[] = {
@@ -20,14 +22,14 @@ static const char *prefix_of(enum effect_level level, bool for_journal)
     return for_journal ? TEXT_AT(LEVELS, level, "") : TEXT_AT(WORDS, level, "");
 }
 
-// Returns the length of the UTF-8 sequence at `text`, or 0 if it is invalid or a control character (C0, C1,
-// DEL).
+// Returns the length of the UTF-8 sequence at `text`, or 0 if it is invalid, a control character (C0, C1,
+// DEL), invisible, or reorders the text around it.
 static size_t printable_size(const char *text, size_t size)
 {
-    const uint8_t *bytes = (const uint8_t *)text;
-    size_t length = name_character_size(bytes_of(text, size));
-    bool is_control = bytes[0] < 0x20 || bytes[0] == 0x7f || (length && bytes[0] == 0xc2 && bytes[1] < 0xa0);
-    return is_control ? 0 : length;
+    uint32_t character = 0;
+    size_t length = unicode_decode(bytes_of(text, size), &character);
+    bool is_control = character < 0x20 || (character >= 0x7f && character < 0xa0);
+    return is_control || unicode_is_deceptive(character) ? 0 : length;
 }
 
 size_t process_log_format(enum effect_level level, bool for_journal, const char *text,

@@ -8,6 +8,7 @@
 #include "node/calendar/duration.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/output/terminal_escaping.h"
+#include "proto/base/unicode.h"
 
 #define NESTED_LINE "\n      " // newline and indentation for a value nested under a job's key
 
@@ -41,7 +42,7 @@ static bool is_plain(const char *text)
 static bool needs_escape(uint32_t c)
 {
     return c < 0x20 || c == '"' || c == '\\' || (c >= 0x7f && c < 0xa0) || c == 0xfffe || c == 0xffff ||
-           terminal_is_deceptive(c);
+           unicode_is_deceptive(c);
 }
 
 void yaml_writer_value(struct buffer *out, const char *text)
@@ -54,7 +55,7 @@ void yaml_writer_value(struct buffer *out, const char *text)
     buffer_add_text(out, "\"");
     while (rest.size) {
         uint32_t c = 0;
-        size_t size = terminal_decode(rest, &c);
+        size_t size = unicode_decode(rest, &c);
         assert(size); // definitions hold valid UTF-8
         if (c == '"' || c == '\\')
             buffer_add_format(out, "\\%c", (char)c);
@@ -77,7 +78,7 @@ void yaml_writer_comment(struct buffer *out, const char *text)
 {
     for (struct bytes rest = bytes_of_text(text); rest.size;) {
         uint32_t c = 0;
-        size_t size = terminal_decode(rest, &c);
+        size_t size = unicode_decode(rest, &c);
         bool is_safe = size && (!needs_escape(c) || c == '"' || c == '\\' || c == '\t');
         buffer_add(out, is_safe ? (const void *)rest.data : "?", is_safe ? size : 1);
         size += !size;

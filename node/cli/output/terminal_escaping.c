@@ -6,13 +6,10 @@
 #include <unistd.h>
 
 #include "proto/base/name_validation.h"
-
-struct range { // inclusive code point range; the tables below are sorted
-    uint32_t first, last;
-};
+#include "proto/base/unicode.h"
 
 // Zero-width characters: combining marks, joiners and variation selectors.
-static const struct range ZERO_WIDTH[] = {
+static const struct unicode_range ZERO_WIDTH[] = {
     {0x0300, 0x036f}, {0x0483, 0x0489}, {0x0591, 0x05bd}, {0x0610, 0x061a},
     {0x064b, 0x065f}, {0x0670, 0x0670}, {0x06d6, 0x06dc}, {0x0e31, 0x0e31},
     {0x0e34, 0x0e3a}, {0x0e47, 0x0e4e}, {0x1ab0, 0x1aff}, {0x1dc0, 0x1dff},
@@ -20,7 +17,7 @@ static const struct range ZERO_WIDTH[] = {
 };
 
 // Double-width characters: East Asian wide and fullwidth, and the emoji that terminals draw wide.
-static const struct range WIDE[] = {
+static const struct unicode_range WIDE[] = {
     {0x1100, 0x115f},   {0x231a, 0x231b},   {0x2329, 0x232a},   {0x23e9, 0x23ec},   {0x25fd, 0x25fe},
     {0x2614, 0x2615},   {0x2648, 0x2653},   {0x26a1, 0x26a1},   {0x26c4, 0x26c5},   {0x2705, 0x2705},
     {0x274c, 0x274c},   {0x2753, 0x2755},   {0x2795, 0x2797},   {0x2e80, 0x303e},   {0x3041, 0x33ff},
@@ -28,37 +25,6 @@ static const struct range WIDE[] = {
     {0xf900, 0xfaff},   {0xfe30, 0xfe6f},   {0xff00, 0xff60},   {0xffe0, 0xffe6},   {0x1f300, 0x1f64f},
     {0x1f680, 0x1f6ff}, {0x1f900, 0x1f9ff}, {0x1fa70, 0x1faff}, {0x20000, 0x3fffd},
 };
-
-// Characters that are invisible or reorder the text around them, and so could mislead the reader.
-static const struct range DECEPTIVE[] = {
-    {0x00ad, 0x00ad}, {0x061c, 0x061c}, {0x115f, 0x1160},   {0x180e, 0x180e},    {0x200b, 0x200f},
-    {0x2028, 0x202e}, {0x2060, 0x206f}, {0x3164, 0x3164},   {0xfeff, 0xfeff},    {0xffa0, 0xffa0},
-    {0xfff9, 0xfffb}, {0xe000, 0xf8ff}, {0xe0000, 0xe007f}, {0xf0000, 0x10ffff},
-};
-
-static bool is_within(uint32_t character, const struct range *ranges, size_t count)
-{
-    for (size_t i = 0; i < count && character >= ranges[i].first; i++)
-        if (character <= ranges[i].last)
-            return true;
-    return false;
-}
-
-bool terminal_is_deceptive(uint32_t character)
-{
-    return is_within(character, DECEPTIVE, COUNT_OF(DECEPTIVE));
-}
-
-size_t terminal_decode(struct bytes text, uint32_t *ret_character)
-{
-    size_t size = text.size == 0 ? 0 : text.data[0] == 0 ? 1 : name_character_size(text);
-    if (size == 0)
-        return 0;
-    *ret_character = size == 1 ? text.data[0] : text.data[0] & (0x7fu >> size);
-    for (size_t i = 1; i < size; i++)
-        *ret_character = *ret_character << 6 | (text.data[i] & 0x3fu);
-    return size;
-}
 
 static void add_escape(struct buffer *out, uint32_t character)
 {
@@ -85,13 +51,13 @@ void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer
         uint32_t character = ' ';
         size_t size = plain_size(text);
         if (!size)
-            size = terminal_decode(text, &character);
+            size = unicode_decode(text, &character);
         bool passes = lines == TERMINAL_MANY_LINES && (character == '\n' || character == '\t');
         bool is_control = character < 0x20 || (character >= 0x7f && character < 0xa0);
         if (size == 0) {
             add_escape(out, text.data[0]);
             size = 1;
-        } else if (!passes && (is_control || terminal_is_deceptive(character))) {
+        } else if (!passes && (is_control || unicode_is_deceptive(character))) {
             add_escape(out, character);
         } else {
             buffer_add(out, text.data, size);
@@ -114,11 +80,11 @@ char *terminal_escape_text(const char *text)
 static size_t next_width(struct bytes *rest)
 {
     uint32_t character = 0;
-    size_t size = terminal_decode(*rest, &character), step = MAX_OF(size, (size_t)1);
+    size_t size = unicode_decode(*rest, &character), step = MAX_OF(size, (size_t)1);
     *rest = bytes_of(rest->data + step, rest->size - step);
-    if (size && is_within(character, ZERO_WIDTH, COUNT_OF(ZERO_WIDTH)))
+    if (size && unicode_is_within(character, ZERO_WIDTH, COUNT_OF(ZERO_WIDTH)))
         return 0;
-    return size && is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;
+    return size && unicode_is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;
 }
 
 size_t terminal_width(const char *text)

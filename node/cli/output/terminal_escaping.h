@@ -33,17 +33,11 @@ void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer
 // Returns an escaped single-line copy of `text`. The caller frees it.
 char *terminal_escape_text(const char *text);
 
-// Returns true if the character is invisible or reorders the text around it.
-bool terminal_is_deceptive(uint32_t character);
-
 // Returns the display width, in terminal columns, of text that terminal_escape() produced.
 size_t terminal_width(const char *text);
 
 // Returns the length in bytes of the longest prefix of `text` that fits into `width` columns.
 size_t terminal_fitting_size(const char *text, size_t width);
-
-// Decodes one UTF-8 character. Returns its size in bytes, or 0 if the bytes are not valid UTF-8.
-size_t terminal_decode(struct bytes text, uint32_t *ret_character);
 
 // Returns the line width: $COLUMNS, or else the terminal's width. Returns SIZE_MAX (no limit) for a pipe or
 // file.

@@ -31,7 +31,9 @@ static void control_characters_are_escaped(void **state)
     (void)state;
     expect(EFFECT_INFO, false, "a\nb\r\x1b[31m", "a\\x0ab\\x0d\\x1b[31m\n");
     expect(EFFECT_INFO, false, "\x7f", "\\x7f\n");
-    expect(EFFECT_INFO, false, "\xc2\x9b", "\\xc2\\x9b\n"); // the single-character CSI (U+009B)
+    expect(EFFECT_INFO, false, "\xc2\x9b", "\\xc2\\x9b\n");           // the single-character CSI (U+009B)
+    const char override[] = {'a', '\xe2', '\x80', '\xae', 'b', '\0'}; // right-to-left override (U+202E)
+    expect(EFFECT_INFO, false, override, "a\\xe2\\x80\\xaeb\n");
 }
 
 static void utf8_is_kept_and_invalid_bytes_are_escaped(void **state)
