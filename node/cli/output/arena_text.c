@@ -8,6 +8,7 @@
 
 #include "node/calendar/ascii.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 
 const char *arena_text_format(struct arena *arena, const char *format, ...)
 {
@@ -67,11 +68,11 @@ const char *arena_text_read_file(struct arena *arena, const char *path, const ch
 {
     struct buffer text = {0};
     int outcome = strcmp(path, "-") == 0 ? file_read(STDIN_FILENO, LIMIT_JOB_FILE_SIZE_MAX, &text)
-                                         : file_load(path, LIMIT_JOB_FILE_SIZE_MAX, &text);
+                                         : path_owner_load(path, LIMIT_JOB_FILE_SIZE_MAX, &text);
     size_t size = text.size;
     *ret_text = arena_text_from_buffer(arena, &text);
     if (outcome < 0)
-        return strerror(-outcome);
+        return path_owner_explain(path, outcome);
     return size > LIMIT_JOB_FILE_SIZE_MAX ? "it is larger than 1 MiB"
            : strlen(*ret_text) < size     ? "it is not a text file"
                                           : NULL;

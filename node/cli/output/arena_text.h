@@ -19,6 +19,7 @@ const char *arena_text_quote(struct arena *arena, const char *word);
 const char *arena_text_name(struct arena *arena, const char *text, bool keeps_dots);
 
 // Reads an entire text file, or stdin for "-". Returns NULL, or an error message.
+// Root reads another user's path with that user's permissions (path_owner.h).
 const char *arena_text_read_file(struct arena *arena, const char *path, const char **ret_text);
 // Loads an optional system file into `text` and returns it as a string, empty if unreadable. The caller must
 // deinit `text`.

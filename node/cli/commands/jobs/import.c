@@ -23,6 +23,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/path_owner.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
@@ -56,6 +57,11 @@ static int import_file(struct task *task, const char *path)
     source.is_installed = place != CRONTAB_LOCATION_ELSEWHERE || strcmp(path, CRONTAB_LOCATION_OWN) == 0;
     if (place == CRONTAB_LOCATION_OF_USER)
         source.user = strrchr(path, '/') + 1;
+    if (!source.user && !source.is_installed && !command_line_has(task->line, "user-field") &&
+        path_owner_is_other(path))
+        return print_usage("another user controls %s, and its lines could run as root; review it, then pass "
+                           "--user-field",
+                           path);
     RETURN_IF_ERROR(crontab_location_read(path, &text));
     crontab_import_text(&task->import, &source, buffer_view(&text));
     return COMMAND_DONE;

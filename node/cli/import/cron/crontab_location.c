@@ -15,6 +15,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
+#include "node/os/path_owner.h"
 
 // Directories that hold user crontabs on, in this order: Alpine and OpenWrt; Debian; SUSE; Red Hat and Arch.
 // The last one must stay last, because it is the parent of the previous two.
@@ -85,8 +86,12 @@ const char *crontab_location_why_ignored(const struct crontab_dialect *dialect, 
 
 int crontab_location_read(const char *path, struct buffer *ret_text)
 {
-    if (strcmp(path, CRONTAB_LOCATION_OWN) != 0)
+    if (strcmp(path, "-") == 0)
         return job_set_read_text(path, ret_text);
+    if (strcmp(path, CRONTAB_LOCATION_OWN) != 0) {
+        const int r = path_owner_load(path, LIMIT_JOB_FILE_SIZE_MAX, ret_text);
+        return r ? print_failure("%s: %s", path, path_owner_explain(path, r)) : COMMAND_DONE;
+    }
     FILE *program = popen(CRONTAB_LOCATION_OWN, "re");
     int error = program ? file_read(fileno(program), LIMIT_JOB_FILE_SIZE_MAX, ret_text) : -errno;
     return (program && pclose(program) != 0) || error ? print_failure("`%s` failed", path) : COMMAND_DONE;

@@ -11,6 +11,7 @@
 #include "node/calendar/ascii.h"
 #include "node/cli/import/systemd/unit_value.h"
 #include "node/cli/output/arena_text.h"
+#include "node/os/path_owner.h"
 #include "proto/base/text.h"
 
 // Maximum lines per unit, not counting comments; Debian's longest have about 100
@@ -177,6 +178,11 @@ static const char *read_file(struct unit_file *unit, const char *path)
     struct stat status;
     if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // reading a pipe could block forever
         return S_ISCHR(status.st_mode) ? NULL : arena_text_format(arena, "%s: not a regular file", path);
+    if (unit->manager->needs_root_owner && path_owner_is_other(path))
+        return arena_text_format(arena,
+                                 "another user controls %s, and it could run as root; specify that user "
+                                 "with --user NAME, or review it and copy it to a directory of root",
+                                 path);
     const char *text, *section = "", *why = arena_text_read_file(arena, path, &text);
     if (why)
         return arena_text_format(arena, "%s: %s", path, why);

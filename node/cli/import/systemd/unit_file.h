@@ -19,6 +19,7 @@ struct unit_file_manager {
     const char *user, *home;
     const char *folders[UNIT_FILE_FOLDER_COUNT_MAX];
     size_t folder_count;
+    bool needs_root_owner; // root refuses the files that another user controls
 };
 
 struct unit_file_setting {

@@ -1,7 +1,6 @@
 #include "node/cli/import/systemd/unit_import.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "node/cli/import/systemd/unit_service.h"
 #include "node/cli/import/systemd/unit_timer.h"
 #include "node/cli/output/arena_text.h"
+#include "node/os/path_owner.h"
 #include "proto/base/text.h"
 
 struct timer {
@@ -90,6 +90,7 @@ static const char *choose_path(struct search *search, const char *what)
     else
         choose_file(search, path);
     unit_file_set_folders(&search->manager, folder);
+    search->manager.needs_root_owner = !search->manager.user;
     search->may_delegate = false;
     return NULL;
 }
@@ -257,14 +258,9 @@ const char *unit_import_timers(struct import_result *imported, const struct unit
     const char *home = entry ? arena_text_format(&imported->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
         return import_timers(imported, import, home, what);
-    uid_t user = entry->pw_uid;
-    gid_t group = entry->pw_gid, own_group = getegid();
-    if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return arena_text_format(&imported->arena, "cannot read files as user %s: %s", import->user,
-                                 strerror(errno));
-    const char *why = import_timers(imported, import, home, what);
-    if (seteuid(0) != 0 || setegid(own_group) != 0)
-        return strerror(errno);
+    const int r = path_owner_become(entry->pw_uid);
+    const char *why = r ? strerror(-r) : import_timers(imported, import, home, what);
+    path_owner_restore();
     return why ? arena_text_format(&imported->arena, "%s (read with the permissions of %s)", why,
                                    import->user)
                : NULL;
