@@ -116,6 +116,8 @@
     ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not a text file, so no job can start") \
     ROW(POLICY_WRITABLE, OTHER, "policy: {path} is writable by other users, so no job can start") \
     ROW(POLICY_DENIED, OTHER, "policy: denied by line {line:number} of {path}") \
+    ROW(POLICY_SETTING_NOT_ALLOWED, OTHER, \
+        "policy: {path} allows this command, but the job also needs the line `allow {subject} {value}`") \
     ROW(RUNNER_SUSPENDED, OTHER, "the runner was suspended for {gap_ms:number} ms") \
     ROW(AGENT_STOPPING, OTHER, "the agent is being stopped") \
     ROW(RECORD_NOT_WRITTEN, OTHER, "cannot write the record: {error}") \
@@ -212,6 +214,8 @@
     ROW(VALUES_MALFORMED, OTHER, "line {line:number} of $KATYDID_OUTPUT is not KEY=value in UTF-8") \
     ROW(TIME_LIMIT, OTHER, "time limit") \
     ROW(TIME_LIMIT_KILLED, OTHER, "time limit; killed after the grace period") \
+    ROW(STOPPED_KEY_REVOKED, OTHER, "stopped because the key of {operator} was revoked") \
+    ROW(STOPPED_KEY_EXPIRED, OTHER, "stopped because the key of {operator} expired") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
     ROW(AGENT_DIED, OTHER, "the agent died during the run") \
     ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \

@@ -13,7 +13,14 @@ enum subject {
     SUBJECT_COMMAND,
     SUBJECT_PRIVILEGES,
     SUBJECT_BACKGROUND,
+    // The remaining subjects are settings that can make an allowed command execute something else.
+    SUBJECT_ENV,
+    SUBJECT_DIRECTORY,
+    SUBJECT_STDIN,
 };
+
+static const char *const SUBJECT_NAMES[] = {"user",       "namespace", "command",   "privileges",
+                                            "background", "env",       "directory", "stdin"};
 
 struct policy_line {
     bool allows;
@@ -68,9 +75,8 @@ static char *trim(char *rest)
 
 static bool read_subject(const char *word, enum subject *ret)
 {
-    static const char *const names[] = {"user", "namespace", "command", "privileges", "background"};
-    for (size_t i = 0; word && i < COUNT_OF(names); i++)
-        if (strcmp(word, names[i]) == 0) {
+    for (size_t i = 0; word && i < COUNT_OF(SUBJECT_NAMES); i++)
+        if (strcmp(word, SUBJECT_NAMES[i]) == 0) {
             *ret = (enum subject)i;
             return true;
         }
@@ -169,24 +175,108 @@ static char *join_command(const struct definition *definition)
     return (char *)text.data;
 }
 
+// Rewrites a pattern or value for FNM_PATHNAME, under which no wildcard matches a slash. Encloses ".." and
+// each character of `special` in slashes, and replaces real slashes with \1. The caller frees the result.
+static char *fence(const char *text, const char *special)
+{
+    struct buffer out = {0};
+    for (const char *at = text; *at; at++) {
+        const bool is_dots = at[0] == '.' && (at[1] == '.' || (at > text && at[-1] == '.'));
+        if (is_dots || strchr(special, *at))
+            buffer_add_format(&out, "/%c/", *at);
+        else
+            buffer_add_u8(&out, *at == '/' ? 1 : (uint8_t)*at);
+    }
+    buffer_add_u8(&out, 0);
+    return (char *)out.data;
+}
+
+#define SHELL_SYNTAX "\1\n;&|<>()$`\\\"'{}~#"
+
+// In an `allow` line for a command or directory, wildcards match neither ".." nor shell syntax, with which a
+// job could leave the allowed directory or append a command. A lone `*` matches everything.
+static bool matches(const struct policy_line *line, const char *value)
+{
+    const bool has_paths = line->subject == SUBJECT_COMMAND || line->subject == SUBJECT_DIRECTORY;
+    if (strcmp(line->pattern, value) == 0 || strcmp(line->pattern, "*") == 0)
+        return true;
+    if (!line->allows || !has_paths)
+        return fnmatch(line->pattern, value, FNM_NOESCAPE) == 0;
+    AUTO_FREE char *pattern = fence(line->pattern, SHELL_SYNTAX);
+    AUTO_FREE char *text = fence(value, SHELL_SYNTAX "*?["); // a shell can expand ".?" to ".."
+    return fnmatch(pattern, text, FNM_NOESCAPE | FNM_PATHNAME) == 0;
+}
+
+// Returns the first line that matches the value, or NULL.
+static const struct policy_line *find_line(const struct policy *policy, enum subject subject,
+                                           const char *value)
+{
+    for (size_t i = 0; i < policy->line_count; i++)
+        if (policy->lines[i].subject == subject && matches(&policy->lines[i], value))
+            return &policy->lines[i];
+    return NULL;
+}
+
+// Returns true if a `deny command` line matches, so that the command can run only as an exception to it.
+static bool needs_exception(const struct policy *policy, const char *command)
+{
+    for (size_t i = 0; i < policy->line_count; i++) {
+        const struct policy_line *line = &policy->lines[i];
+        if (line->subject == SUBJECT_COMMAND && !line->allows && matches(line, command))
+            return true;
+    }
+    return false;
+}
+
+struct evaluation {
+    const struct policy *policy;
+    bool is_exception;    // each setting of the command needs an `allow` line
+    struct reason denial; // the first one, or empty
+};
+
+// Checks one value of the job. NULL stands for a setting that the job does not have.
+static void evaluate(struct evaluation *evaluation, enum subject subject, const char *value)
+{
+    const struct policy *policy = evaluation->policy;
+    if (!value || evaluation->denial.packed[0])
+        return;
+    const struct policy_line *line = find_line(policy, subject, value);
+    if (line && !line->allows)
+        evaluation->denial = reason_make(REASON_POLICY_DENIED, line->number, policy->path);
+    else if (!line && evaluation->is_exception && subject >= SUBJECT_ENV)
+        evaluation->denial =
+            reason_make(REASON_POLICY_SETTING_NOT_ALLOWED, policy->path, SUBJECT_NAMES[subject], value);
+}
+
 static bool allows(const struct policy *policy, const struct definition *definition,
                    struct reason *ret_reason)
 {
     AUTO_FREE char *command = join_command(definition);
-    const char *const values[] = {
-        [SUBJECT_USER] = definition->user,
-        [SUBJECT_NAMESPACE] = definition->namespace_name,
-        [SUBJECT_COMMAND] = command,
-        [SUBJECT_PRIVILEGES] = definition->privileges ? "gain" : "fixed",
-        [SUBJECT_BACKGROUND] = definition->background ? "keep" : "kill",
-    };
-    const struct policy_line *line = NULL;
-    for (size_t i = 0; i < policy->line_count && !line; i++)
-        if (fnmatch(policy->lines[i].pattern, values[policy->lines[i].subject], FNM_NOESCAPE) == 0)
-            line = &policy->lines[i];
-    if (line && !line->allows)
-        *ret_reason = reason_make(REASON_POLICY_DENIED, line->number, policy->path);
-    return !line || line->allows;
+    struct evaluation evaluation = {.policy = policy, .is_exception = needs_exception(policy, command)};
+    evaluate(&evaluation, SUBJECT_USER, definition->user);
+    evaluate(&evaluation, SUBJECT_NAMESPACE, definition->namespace_name);
+    evaluate(&evaluation, SUBJECT_COMMAND, command);
+    evaluate(&evaluation, SUBJECT_PRIVILEGES, definition->privileges ? "gain" : "fixed");
+    evaluate(&evaluation, SUBJECT_BACKGROUND, definition->background ? "keep" : "kill");
+    for (size_t i = 0; i < definition->environment_count; i++)
+        evaluate(&evaluation, SUBJECT_ENV, definition->environment[i].key);
+    for (size_t i = 0; i < definition->input_count; i++)
+        evaluate(&evaluation, SUBJECT_ENV, definition->inputs[i].variable);
+    evaluate(&evaluation, SUBJECT_DIRECTORY, definition->directory);
+    evaluate(&evaluation, SUBJECT_STDIN, definition->standard_input ? "text" : NULL);
+    evaluate(&evaluation, SUBJECT_STDIN, definition->event_input ? "event" : NULL);
+    if (evaluation.denial.packed[0])
+        *ret_reason = evaluation.denial;
+    return !evaluation.denial.packed[0];
+}
+
+bool policy_denies_background(struct policy *policy)
+{
+    if (!policy->path)
+        return false;
+    refresh(policy);
+    const struct policy_line *line = find_line(policy, SUBJECT_BACKGROUND, "keep");
+    return line && !line->allows;
 }
 
 bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)

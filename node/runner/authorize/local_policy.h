@@ -1,11 +1,9 @@
 // local_policy.h - local execution policy (/etc/katydid/policy), with which a machine's owner restricts
 // signed jobs.
 //
-// Each line is `allow|deny user|namespace|command PATTERN`. The first matching line decides; if none matches,
-// the job is allowed. `#` starts a comment. PATTERN is a shell pattern (* ? [...]) that must match the entire
-// value. A command is matched as its arguments joined by single spaces, or as "/bin/sh -c TEXT" for a shell
-// job. A condition command is checked as a separate shell job, and must be allowed too. `privileges` and
-// `background` can also be matched, with their job-file values: `deny privileges gain`.
+// Each line is `allow|deny SUBJECT PATTERN`; docs/security.md describes the subjects and patterns. For each
+// subject, the first matching line decides, and a job starts only if no subject is denied. A condition
+// command is checked as a separate shell job, and must be allowed too.
 //
 // A policy can only restrict. `agent --policy FILE` adds a second one, and both must allow the job. No job
 // starts if a line is invalid, other users can write the file, or the --policy file is missing.
@@ -41,5 +39,7 @@ void policy_deinit(struct policy *policy); // safe on a zeroed struct
 // if it has changed.
 bool policy_allows(struct policy *policy, const struct definition *definition,
                    struct reason *ret_reason) WARN_UNUSED;
+// Returns true if the policy denies `background: keep`. Reloads the file if it has changed.
+bool policy_denies_background(struct policy *policy);
 
 #endif

@@ -4,7 +4,7 @@
 // Daemons change their session, parent and environment, but not an unused resource limit. The command
 // therefore starts with a marker value in RLIMIT_LOCKS, which Linux has not enforced since 2.4, and all its
 // descendants inherit it. This needs no state, so it outlasts the run and the runner. The marker is not a
-// privilege: any process can set it on itself.
+// privilege: any process can set it on itself, so it is ignored where the local policy denies `keep`.
 #ifndef NODE_RUNNER_EXEC_BACKGROUND_PROCESSES_H
 #define NODE_RUNNER_EXEC_BACKGROUND_PROCESSES_H
 

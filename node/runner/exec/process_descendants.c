@@ -139,7 +139,7 @@ size_t descendants_sweep(const struct descendants_filter *filter, bool any_live)
             continue;
         bool has_run_id = find_run(pids.items[i], &run);
         if ((has_run_id ? filter->is_live(filter->context, &run) : any_live) ||
-            background_is_kept(pids.items[i], has_run_id))
+            (!filter->denies_background && background_is_kept(pids.items[i], has_run_id)))
             continue;
         // The process is our unreaped child, so its pid cannot have been reused.
         killed += kill(pids.items[i], SIGKILL) == 0;
@@ -187,7 +187,7 @@ static bool is_leftover(const struct descendants_family *family, const struct pr
         return true;
     const bool has_run_id = find_run(pid, &run);
     return (has_run_id ? run_id_equal(&run, family->run) : is_only_run) &&
-           !background_is_kept(pid, has_run_id);
+           (family->filter->denies_background || !background_is_kept(pid, has_run_id));
 }
 
 void descendants_name_leftover(const struct descendants_family *family, bool is_only_run,

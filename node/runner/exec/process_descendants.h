@@ -23,6 +23,7 @@ struct descendants_filter {
     // Returns true if the run is still in progress.
     bool (*is_live)(const void *context, const struct run_id *run);
     const void *context;
+    bool denies_background; // no process may outlive its run, even if it is marked (background_processes.h)
 };
 
 // Kills the orphans that ended runs have left behind, except those of jobs with `background: keep`, and

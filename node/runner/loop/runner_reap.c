@@ -31,10 +31,19 @@ static bool is_live(const void *context, const struct run_id *id)
     return run && run->state != PROCESSES_ENDED;
 }
 
+static struct descendants_filter filter_of(struct runner *runner)
+{
+    return (struct descendants_filter){.is_tracked = is_tracked,
+                                       .is_live = is_live,
+                                       .context = runner,
+                                       .denies_background = policy_denies_background(&runner->policies[0]) ||
+                                                            policy_denies_background(&runner->policies[1])};
+}
+
 static void reap_run(struct runner *runner, struct processes_run *run)
 {
     struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
-    const struct descendants_filter filter = {.is_tracked = is_tracked, .context = runner};
+    const struct descendants_filter filter = filter_of(runner);
     const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
     if (!processes_keeps_background(run)) {
         descendants_name_leftover(&family, runner->processes.live_count == 1, end.leftover);
@@ -109,10 +118,9 @@ static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
 
 void runner_sweep(struct runner *runner, uint64_t now_ms)
 {
-    const struct descendants_filter filter = {
-        .is_tracked = is_tracked, .is_live = is_live, .context = runner};
     if (!runner->wants_sweep || now_ms - runner->swept_ms < RUNNER_SWEEP_MS)
         return;
+    const struct descendants_filter filter = filter_of(runner);
     runner->wants_sweep = false;
     runner->swept_ms = now_ms;
     cgroup_tidy(&runner->processes.shared.tree);

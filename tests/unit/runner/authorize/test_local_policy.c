@@ -67,12 +67,15 @@ static void missing_file_or_no_match_allows(void **state)
     assert_true(allows(fixture, &definition));
 }
 
-static void the_first_matching_line_decides(void **state)
+static void the_first_matching_line_of_each_subject_decides(void **state)
 {
     struct fixture *fixture = *state;
     struct definition definition = support_definition("job");
-    write_policy(fixture, "allow user nobody\ndeny namespace main\n");
+    write_policy(fixture, "allow user nobody\ndeny user *\n");
     assert_true(allows(fixture, &definition));
+    write_policy(fixture, "allow user nobody\ndeny namespace main\n");
+    assert_false(allows(fixture, &definition));
+    assert_non_null(strstr(reason_text(fixture->reason.packed).text, "line 2 of"));
     write_policy(fixture, "deny namespace m*n\nallow user nobody\n");
     assert_false(allows(fixture, &definition));
     assert_non_null(strstr(reason_text(fixture->reason.packed).text, "line 1 of"));
@@ -97,6 +100,65 @@ static void a_command_is_matched_whole_with_its_arguments(void **state)
     definition.shell = "rm -rf /";
     write_policy(fixture, "deny command /bin/sh -c *\n");
     assert_false(allows(fixture, &definition));
+}
+
+static void wildcards_of_an_allow_line_match_no_dots_and_no_shell_syntax(void **state)
+{
+    struct fixture *fixture = *state;
+    static const char *const allowed[] = {"/jobs/a", "/jobs/sub/a.sh --to=x@y:1 /srv", "date; echo a",
+                                          "ls /tmp/*", "cat ../a"};
+    static const char *const denied[] = {"/jobs/../bin/true",   "/jobs/.?/bin/true", "/jobs/.'.'/bin/true",
+                                         "/jobs/.\\./bin/true", "/jobs/a; true",     "/jobs/a\ntrue",
+                                         "/jobs/a && true",     "/jobs/a | true",    "/jobs/a $(true)",
+                                         "/jobs/a `true`",      "/jobs/a > b",       "date; echo a; true",
+                                         "\1jobs\1a",           "cat ../../a"};
+    struct definition job = {.user = "ada", .namespace_name = "main"};
+    write_policy(fixture, "allow command /bin/sh -c /jobs/*\nallow command /bin/sh -c date; echo *\n"
+                          "allow command /bin/sh -c ls /tmp/*\nallow command /bin/sh -c cat ../*\n"
+                          "deny command *\n");
+    for (size_t i = 0; i < COUNT_OF(allowed); i++) {
+        job.shell = allowed[i];
+        assert_true(allows(fixture, &job));
+    }
+    for (size_t i = 0; i < COUNT_OF(denied); i++) {
+        job.shell = denied[i];
+        assert_false(allows(fixture, &job));
+    }
+    write_policy(fixture, "deny command *true*\nallow command *\n");
+    assert_true(allows(fixture, &job));
+    job.shell = "date; true";
+    assert_false(allows(fixture, &job));
+}
+
+static void settings_of_an_excepted_command_need_their_own_lines(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct definition_pair variable = {"BASH_ENV", "/tmp/x"};
+    const struct definition_input input = {.variable = "PATH"};
+    struct definition jobs[5];
+    for (size_t i = 0; i < COUNT_OF(jobs); i++)
+        jobs[i] = support_definition("job");
+    jobs[0].environment = &variable;
+    jobs[0].environment_count = 1;
+    jobs[1].inputs = &input;
+    jobs[1].input_count = 1;
+    jobs[2].directory = "/srv/a";
+    jobs[3].standard_input = "true";
+    jobs[4].event_input = true;
+    for (size_t i = 0; i < COUNT_OF(jobs); i++) {
+        write_policy(fixture, "deny command /bin/false\n");
+        assert_true(allows(fixture, &jobs[i]));
+        write_policy(fixture, "deny env *\ndeny directory *\ndeny stdin *\n");
+        assert_false(allows(fixture, &jobs[i]));
+        write_policy(fixture, "allow command /bin/true\ndeny command *\nallow env TZ\n");
+        assert_false(allows(fixture, &jobs[i]));
+        assert_int_equal(reason_code(fixture->reason.packed), REASON_POLICY_SETTING_NOT_ALLOWED);
+        write_policy(fixture, "allow command /bin/true\ndeny command *\nallow env BASH_*\nallow env PATH\n"
+                              "allow directory /srv/*\nallow stdin text\nallow stdin event\n");
+        assert_true(allows(fixture, &jobs[i]));
+    }
+    jobs[2].directory = "/srv/../tmp";
+    assert_false(allows(fixture, &jobs[2]));
 }
 
 static void invalid_policy_denies_everything(void **state)
@@ -165,8 +227,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(condition_command_is_checked_too, set_up, tear_down),
         TEST(missing_file_or_no_match_allows),
-        TEST(the_first_matching_line_decides),
+        TEST(the_first_matching_line_of_each_subject_decides),
         TEST(a_command_is_matched_whole_with_its_arguments),
+        TEST(wildcards_of_an_allow_line_match_no_dots_and_no_shell_syntax),
+        TEST(settings_of_an_excepted_command_need_their_own_lines),
         TEST(invalid_policy_denies_everything),
         TEST(file_writable_by_others_denies_everything),
         TEST(explicitly_named_file_must_exist),
