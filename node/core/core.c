@@ -216,6 +216,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         warn_if_rejected(core, frame);
         return;
     case FRAME_NEED:
+        run_events_send_successor(&core->schedule, &frame->record);
         if (!run_events_send_upstream(&core->schedule, &frame->record))
             runner_feed_record(&core->self, &frame->record);
         return;

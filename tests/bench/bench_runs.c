@@ -2,7 +2,7 @@
 //
 //   bench_runs katydid|bare|durable COUNT [DATABASE]
 //
-// `katydid` uses spawn_start(), as the runner does. `bare` uses posix_spawn with redirected files and a new
+// `katydid` uses spawn_exec(), as the runner does. `bare` uses posix_spawn with redirected files and a new
 // session, which every job needs. With autogroup scheduling a new session dominates the cost of a start, so a
 // fair baseline must create one too. `durable` is `bare` plus one SQLite row per result (synchronous=FULL),
 // committed once per loop iteration. All modes share an epoll loop with two pipes and a pidfd per command.
@@ -23,6 +23,7 @@
 
 #include "node/runner/exec/environment.h"
 #include "node/runner/exec/spawn.h"
+#include "tests/unit/support/support_spawn.h"
 
 enum { IN_FLIGHT = 16, END_COUNT = 3 }; // three descriptors per command: stdout, stderr, pidfd
 
@@ -76,7 +77,7 @@ static double cpu_us(void)
     return sum;
 }
 
-static void start_ours(const struct bench *bench, struct spawn_process *ret)
+static void start_ours(const struct bench *bench, struct support_spawn_process *ret)
 {
     const struct spawn_request request = {.argv = ARGUMENTS,
                                           .environment = ENVIRONMENT,
@@ -84,10 +85,10 @@ static void start_ours(const struct bench *bench, struct spawn_process *ret)
                                           .account = bench->account,
                                           .directory = "/"};
     struct reason reason;
-    check(spawn_start(&request, ret, &reason), "spawn_start");
+    check(support_spawn(&request, ret, &reason), "support_spawn");
 }
 
-static void start_bare(struct spawn_process *ret)
+static void start_bare(struct support_spawn_process *ret)
 {
     int output[2], errors[2];
     posix_spawn_file_actions_t files;
@@ -113,7 +114,7 @@ static void start_bare(struct spawn_process *ret)
 
 static void start_one(struct bench *bench)
 {
-    struct spawn_process process;
+    struct support_spawn_process process;
     uint32_t index = 0;
     while (bench->slots[index].open_count)
         index++;

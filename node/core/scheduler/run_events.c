@@ -17,6 +17,7 @@
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
+#include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -70,6 +71,19 @@ static struct job *job_of(const struct schedule *schedule, const struct run *run
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
     return job && job->incarnation == run->incarnation ? job : NULL;
+}
+
+void run_events_send_successor(struct schedule *schedule, const struct hash *definition)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (run->state != RUN_RUNNING || !hash_equal(&run->start.definition, definition))
+            continue;
+        const struct job *job = job_of(schedule, run);
+        if (job && job->row && !hash_equal(&job->spec.definition_id, definition))
+            runner_feed_record(schedule->self, &job->spec.definition_id);
+        return;
+    }
 }
 
 // Removes a run without writing a result, and wakes the job so that waiting runs can start.

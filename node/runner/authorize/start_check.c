@@ -37,6 +37,40 @@ static void identify_occurrence(struct check *check)
     check->key = replay_guard_key_of(&own);
 }
 
+static void add_optional_text(struct hasher *hasher, const char *text)
+{
+    hasher_add_u64(hasher, text ? strlen(text) + 1 : 0);
+    hasher_add_text(hasher, text ? text : "");
+}
+
+static struct hash hash_command(const struct definition *definition)
+{
+    const char *const texts[] = {definition->user, definition->shell, definition->directory,
+                                 definition->standard_input};
+    const uint64_t numbers[] = {definition->argument_count, definition->environment_count,
+                                definition->input_count,    definition->event_input,
+                                definition->privileges,     definition->background};
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-runner-command");
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
+        add_optional_text(&hasher, texts[i]);
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        hasher_add_u64(&hasher, numbers[i]);
+    for (size_t i = 0; i < definition->argument_count; i++)
+        add_optional_text(&hasher, definition->argv[i]);
+    for (size_t i = 0; i < definition->environment_count; i++) {
+        add_optional_text(&hasher, definition->environment[i].key);
+        add_optional_text(&hasher, definition->environment[i].value);
+    }
+    for (size_t i = 0; i < definition->input_count; i++) {
+        add_optional_text(&hasher, definition->inputs[i].variable);
+        add_optional_text(&hasher, definition->inputs[i].job);
+        add_optional_text(&hasher, definition->inputs[i].key);
+        hasher_add_u64(&hasher, definition->inputs[i].is_raw);
+    }
+    return hasher_finish(&hasher);
+}
+
 static void init_check(struct check *check, const struct check_context *context,
                        const struct frame_start *start)
 {
@@ -46,8 +80,10 @@ static void init_check(struct check *check, const struct check_context *context,
                                            &check->definition);
     if (check_is_manual(check) || check_is_backfill(check))
         check->request = proofs_find_request(&context->verified->proofs, &start->cause_record);
-    if (check->entry)
-        identify_occurrence(check);
+    if (!check->entry)
+        return;
+    identify_occurrence(check);
+    check->command_hash = hash_command(&check->definition);
 }
 
 void check_deinit(struct check *check)
@@ -276,7 +312,7 @@ static int verify_key_slots(struct check *check)
     uint32_t count = 0;
     for (size_t i = 0; limit && i < processes->count; i++)
         count += processes->items[i]->state != PROCESSES_ENDED &&
-                 node_id_equal(&processes->items[i]->signer, signer);
+                 node_id_equal(&processes->items[i]->authority.definer, signer);
     return limit && count >= limit ? check_deny(check, REASON_KEY_SLOT_LIMIT, limit) : 0;
 }
 

@@ -78,6 +78,8 @@ struct check {
     const struct definition_cache_entry *current_entry;
     struct definition current;
     struct hash job_hash; // hash of the job's name and incarnation, used to count its running processes
+    // Hash of the command and the settings that it executes with, as signed: without overrides and inputs
+    struct hash command_hash;
     struct ledger_occurrence occurrence;
     struct run_id run; // run id, or zero if the definition is unknown
     struct replay_guard_key key;

@@ -461,28 +461,6 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     return !child.has_failed;
 }
 
-bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,
-                 struct reason *ret_reason)
-{
-    struct spawn_pipes pipes;
-    struct spawn_diagnosis result;
-    pid_t pid = 0;
-    if (!spawn_open_pipes(&pipes)) {
-        *ret_reason = reason_make(REASON_START_ERROR, strerror(errno));
-        return false;
-    }
-    bool is_started = spawn_exec(request, &pipes, &pid, &result);
-    spawn_close_writers(&pipes);
-    if (is_started) {
-        *ret_process = (struct spawn_process){pid, pipes.output[0], pipes.errors[0]};
-        return true;
-    }
-    *ret_reason = result.reason;
-    close(pipes.output[0]);
-    close(pipes.errors[0]);
-    return false;
-}
-
 static void open_standard_files(void)
 {
     int fd;

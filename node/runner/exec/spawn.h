@@ -8,8 +8,8 @@
 // and finally the limits. Signals are blocked meanwhile; the command starts with them unblocked and at their
 // defaults.
 //
-// The calling thread blocks until exec, which can hang on a slow file system. Commands on arbitrary paths are
-// therefore started by spawn threads (spawn_pool.h).
+// The calling thread blocks until exec, which can hang on a slow file system, or because the job's user has
+// stopped the child with a signal. All processes are therefore started by spawn threads (spawn_pool.h).
 //
 // The command leads its own session and process group, dies with the runner (parent_death_signal.h), gains no
 // privileges from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024
@@ -72,12 +72,6 @@ struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-o
     struct parent_death parent_death; // borrowed; if zeroed, the command dies with the spawning thread
 };
 
-struct spawn_process {
-    pid_t pid;
-    int output; // non-blocking, close-on-exec read ends; the caller closes them
-    int errors;
-};
-
 // Creates the output pipes. Returns false and sets errno on failure.
 bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 // Like spawn_open_pipes, but the output goes to /dev/null.
@@ -88,11 +82,6 @@ void spawn_close_writers(const struct spawn_pipes *pipes);
 // so that another thread can kill it if it hangs. Returns false if the command did not start.
 bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
                 struct spawn_diagnosis *ret_result) WARN_UNUSED;
-
-// Opens pipes and starts the command, blocking until exec. On failure returns false and leaves no descriptors
-// open.
-bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,
-                 struct reason *ret_reason) WARN_UNUSED;
 
 // Call once at startup. Ensures that descriptors 0-2 are open, resets signals to their defaults, ignores
 // SIGPIPE, and raises the descriptor limit to its maximum.

@@ -170,7 +170,7 @@ static int open_all(struct runner *runner)
     if (!runner->durable.sync)
         return fail("eventfd", strerror(errno));
     runner->preflight.child = &runner->child;
-    runner->preflight.spawn_pool = runner->spawn_pool;
+    runner->preflight.spawn_pool = runner->watchers.spawn_pool = runner->spawn_pool;
     r = descendants_adopt();
     if (r != 0)
         return fail("child subreaper", strerror(-r));
@@ -456,6 +456,7 @@ static void request_definition(struct runner *runner, const struct watchers_item
 
 static void update_watches(struct runner *runner, uint64_t now_ms)
 {
+    watchers_cancel_overdue(&runner->watchers, now_ms);
     watchers_prune(&runner->watchers, runner->is_stopping);
     for (size_t i = 0; i < runner->watchers.count; i++) {
         struct watchers_item *item = runner->watchers.items[i];
@@ -490,6 +491,7 @@ static void tick(struct runner *runner)
         runner->beat_at_ms = now_ms + RUNNER_BEAT_MS;
         runner_heartbeat(runner);
         runner_resend_results(runner, now_ms);
+        run_revocation_tick(runner);
         resend_zones(runner, now_ms);
         renew_reserve_file(runner, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);

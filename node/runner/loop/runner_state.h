@@ -1,7 +1,8 @@
 // runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
 //
 // Calls between these files go one way:
-//    runner -> runner_reap -> runner_listen -> start, start_conditions -> durable_start -> runner_send
+//    runner -> runner_reap, run_revocation -> runner_listen -> start, start_conditions -> durable_start
+//           -> runner_send
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
@@ -139,6 +140,9 @@ void runner_sweep(struct runner *runner, uint64_t now_ms);
 void runner_add_leftover(void *context, const struct journal_leftover *leftover);
 // Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
 void runner_end_leftovers(struct runner *runner);
+
+// Stops the runs of revoked and expired keys (run_revocation.c). Call once a second.
+void run_revocation_tick(struct runner *runner);
 
 // Records an authorized start in the journal, then spawns its command (start.c; runner rule 8 in
 // docs/protocol.md).

@@ -67,6 +67,18 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     environment_deinit(&environment);
 }
 
+static struct processes_authority authority_of(const struct check *check)
+{
+    const struct proofs_request *request = check->request;
+    struct processes_authority authority = {.definer = check->entry->signer, .command = check->command_hash};
+    memcpy(authority.job, check->occurrence.job, sizeof authority.job);
+    // Adopting a job also adopts its signer's own manual runs, unless they override the command.
+    if (request && (!node_id_equal(&request->signer, &authority.definer) ||
+                    run_request_changes_command(&request->request)))
+        authority.requester = request->signer;
+    return authority;
+}
+
 static struct processes_run new_run(const struct check *check, int64_t wall_ms, uint64_t now_ms)
 {
     const struct definition *definition = &check->definition;
@@ -74,7 +86,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
         definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
     struct processes_run run = {.id = check->run,
                                 .job = check->job_hash,
-                                .signer = check->entry->signer,
+                                .authority = authority_of(check),
                                 .reported_ms = now_ms,
                                 .output = -1,
                                 .errors = -1,
@@ -154,7 +166,7 @@ void start_collect(struct runner *runner)
     struct spawn_pool_result done;
     while (spawn_pool_pop(runner->spawn_pool, &done)) {
         if (condition_commands_spawned(&runner->conditions, &done) ||
-            preflight_finish(&runner->preflight, &done))
+            preflight_finish(&runner->preflight, &done) || watchers_spawned(&runner->watchers, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);

@@ -98,7 +98,10 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
     WIRE_NUMBER(wire, run->values_file, 4);
-    WIRE_BYTES(wire, run->signer.b);
+    text(wire, run->authority.job, sizeof run->authority.job);
+    WIRE_BYTES(wire, run->authority.definer.b);
+    WIRE_BYTES(wire, run->authority.requester.b);
+    WIRE_BYTES(wire, run->authority.command.b);
 }
 
 // ---- writing ----

@@ -22,6 +22,17 @@
 // definition reached this node.
 enum { NEW_TRIGGER_PAST_MS = 10000 };
 
+// A watcher that has not reached exec. The job's user can stop it with a signal from the moment it has become
+// that user, so a spawn thread waits for it instead of the runner's own.
+struct watchers_start {
+    struct watchers_start *next;
+    struct watchers_item *item;    // borrowed; NULL if the watcher is no longer wanted
+    struct spawn_pool_item *spawn; // borrowed
+    struct run_id id;              // random
+    int output;                    // owned; read end of the watcher's pipe
+    uint64_t started_ms;
+};
+
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child)
 {
     *watchers = (struct watchers){
@@ -40,6 +51,11 @@ static void kill_watcher(struct watchers_item *item)
 
 static void stop_watcher(struct watchers_item *item)
 {
+    if (item->start) {
+        spawn_pool_cancel(item->start->spawn);
+        item->start->item = NULL;
+        item->start = NULL;
+    }
     kill_watcher(item);
     item->pid = 0;
 }
@@ -105,8 +121,21 @@ int watchers_open(struct watchers *watchers, int directory)
     return r;
 }
 
+// Unlinks and frees the start that `link` points to.
+static void remove_start(struct watchers_start **link)
+{
+    struct watchers_start *start = *link;
+    *link = start->next;
+    if (start->item)
+        start->item->start = NULL;
+    file_close_fd(&start->output);
+    free(start);
+}
+
 void watchers_deinit(struct watchers *watchers)
 {
+    while (watchers->starts) // not cancelled, because the spawn pool may be closed already
+        remove_start(&watchers->starts);
     for (size_t i = 0; i < watchers->count; i++)
         free_item(watchers->items[i]);
     background_sync_close(watchers->sync);
@@ -311,7 +340,7 @@ static size_t count_running(const struct watchers *watchers)
 {
     size_t count = 0;
     for (size_t i = 0; i < watchers->count; i++)
-        count += watchers->items[i]->pid != 0;
+        count += watchers->items[i]->pid || watchers->items[i]->start;
     return count;
 }
 
@@ -324,6 +353,12 @@ static struct hash hash_arguments(const struct definition_trigger *trigger, cons
     hasher_add_u64(&hasher, trigger->changes);
     hasher_add_u64(&hasher, trigger->quiet_ms);
     return hasher_finish(&hasher);
+}
+
+static void fail_start(struct watchers_item *item, const char *reason, uint64_t now_ms)
+{
+    set_problem(item, reason_make(REASON_WATCH_FAILED, item->state.path, reason).packed);
+    item->retry_ms = now_ms + WATCHERS_RETRY_MS_MAX;
 }
 
 static void start_watcher(struct watchers *watchers, struct watchers_item *item,
@@ -348,18 +383,55 @@ static void start_watcher(struct watchers *watchers, struct watchers_item *item,
                                           .account = user,
                                           .directory = "/",
                                           .standard_input = buffer_view(&known)};
-    struct spawn_process process;
-    struct reason reason;
-    if (!spawn_start(&request, &process, &reason)) {
-        set_problem(item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
-        item->retry_ms = now_ms + WATCHERS_RETRY_MS_MAX;
+    struct spawn_pipes pipes;
+    if (!spawn_open_pipes(&pipes)) {
+        fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed, now_ms);
         return;
     }
-    close(process.errors);
-    item->pid = process.pid;
-    item->output = process.output;
-    item->started_ms = now_ms;
-    (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output, &(struct epoll_event){.events = EPOLLIN});
+    close(pipes.errors[0]);
+    struct watchers_start *start = base_alloc(1, sizeof *start);
+    *start = (struct watchers_start){
+        .next = watchers->starts, .item = item, .output = pipes.output[0], .started_ms = now_ms};
+    clock_entropy(start->id.b, sizeof start->id.b);
+    start->spawn = spawn_pool_add(watchers->spawn_pool, &start->id, &request, &pipes);
+    spawn_pool_await(start->spawn);
+    watchers->starts = item->start = start;
+}
+
+bool watchers_spawned(struct watchers *watchers, const struct spawn_pool_result *done)
+{
+    struct watchers_start **link = &watchers->starts;
+    while (*link && !run_id_equal(&(*link)->id, &done->run))
+        link = &(*link)->next;
+    struct watchers_start *start = *link;
+    if (!start)
+        return false;
+    struct watchers_item *item = start->item;
+    if (item && done->is_started) {
+        item->pid = done->pid;
+        item->output = start->output;
+        item->started_ms = start->started_ms;
+        start->output = -1;
+        (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output,
+                        &(struct epoll_event){.events = EPOLLIN});
+    } else if (item) {
+        fail_start(item, done->reason.packed, start->started_ms);
+    } else if (done->is_started) {
+        kill(done->pid, SIGKILL);
+    }
+    remove_start(link);
+    return true;
+}
+
+void watchers_cancel_overdue(struct watchers *watchers, uint64_t now_ms)
+{
+    for (const struct watchers_start *start = watchers->starts; start; start = start->next) {
+        if (now_ms < start->started_ms + WATCHERS_START_MS)
+            continue;
+        spawn_pool_cancel(start->spawn);
+        if (start->item)
+            set_problem(start->item, reason_make(REASON_WATCH_DIED, start->item->state.path).packed);
+    }
 }
 
 void watchers_enable(struct watchers *watchers, struct watchers_item *item,
@@ -373,7 +445,7 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
     item->wanted = trigger->changes;
     item->throttle_ms = trigger->throttle_ms;
     item->is_enabled = true;
-    if (item->pid || now_ms < item->retry_ms)
+    if (item->pid || item->start || now_ms < item->retry_ms)
         return;
     if (count_running(watchers) == WATCHERS_COUNT_MAX) {
         set_problem(item, reason_make(REASON_WATCH_TOO_MANY, trigger->path, WATCHERS_COUNT_MAX).packed);
@@ -398,7 +470,7 @@ void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item
         .path = item->state.path, .changes = item->wanted, .quiet_ms = WATCH_QUIET_NONE};
     if (!user)
         end_last_scan(item);
-    else if (!item->pid)
+    else if (!item->pid && !item->start)
         start_watcher(watchers, item, &trigger, user, now_ms);
 }
 

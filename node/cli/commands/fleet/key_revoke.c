@@ -240,13 +240,18 @@ static void print_revoked(const struct command_line *line, const struct revoking
     if (revoking->adopts)
         print_names("adopted", revoking->jobs, ": now signed by you, and they keep running");
     else
-        print_names("stopped", revoking->jobs, "");
+        print_names("stopped", revoking->jobs, ": no new run starts");
     if (!revoking->adopts && json_array_size(revoking->jobs))
         print_line("          review each job with `katydid show JOB`; `katydid key revoke %.8s --adopt` "
                    "re-signs them all with your key, so they run again",
                    id.text);
     print_names("skipped", revoking->not_adopted,
                 ": already stopped by the key's reduced permissions; `katydid edit JOB` signs one again");
+    if (!revoking->is_root)
+        print_line(
+            "running   commands that this key defined or requested%s are terminated within 15 s of their "
+            "node receiving the revocation; background processes and changed files remain",
+            revoking->adopts ? ", and that you did not adopt," : "");
     print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");

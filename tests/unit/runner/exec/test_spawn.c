@@ -22,13 +22,14 @@
 #include "node/runner/exec/environment.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_dir.h"
+#include "tests/unit/support/support_spawn.h"
 
 struct fixture {
     char path[SUPPORT_DIR_SIZE];
     struct account_cache accounts;
     const struct account *me;
     struct spawn_request request;
-    struct spawn_process process;
+    struct support_spawn_process process;
     struct reason reason;
     struct buffer output, errors;
     int status; // wait status from waitpid()
@@ -62,7 +63,7 @@ static int tear_down(void **state)
 }
 
 // Reads stdout and stderr until both reach end of file.
-static void drain(struct spawn_process *process, struct buffer *output, struct buffer *errors)
+static void drain(struct support_spawn_process *process, struct buffer *output, struct buffer *errors)
 {
     uint8_t chunk[64 * 1024];
     struct pollfd ready[2] = {{.fd = process->output, .events = POLLIN},
@@ -88,7 +89,7 @@ static bool start(struct fixture *fixture, const char *const *argv)
     for (size_t i = 0; argv[i]; i++)
         arguments[i] = base_copy_text(argv[i]);
     fixture->request.argv = arguments;
-    bool started = spawn_start(&fixture->request, &fixture->process, &fixture->reason);
+    bool started = support_spawn(&fixture->request, &fixture->process, &fixture->reason);
     for (size_t i = 0; arguments[i]; i++)
         free(arguments[i]);
     return started;

@@ -95,7 +95,8 @@ static struct buffer form_1(void)
     return bytes;
 }
 
-enum { ADDED_SIZE = 4 + NODE_ID_SIZE }; // size of the fields that the run's section gained after FORM_1
+// Size of the fields that the run's section has gained since FORM_1: `values_file` and `authority`
+enum { ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) };
 
 // Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
 // after every section.
