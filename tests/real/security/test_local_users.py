@@ -1,0 +1,154 @@
+# test_local_users.py - the machine's policy holds against operators, and the runner and `import` against local users.
+import os
+import pwd
+import signal
+import unittest
+
+import fleet
+import fleet_case
+import processes
+
+NEVER = ("--every", "3000d")
+BACKGROUND_MARK = 1801548921  # node/runner/exec/background_processes.h
+needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
+
+
+class Case(fleet_case.FleetCase):
+
+    def write(self, name, text, mode=0o644):
+        path = self.fleet.path(name)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+        os.chmod(path, mode)
+        return path
+
+
+class Policy(Case):
+
+    def start(self, policy):
+        node = self.fleet.node("one")
+        node.init()
+        node.start("--policy", self.write("policy", policy))
+        return node
+
+    def test_policy_command(self):
+        script = self.write("jobs/backup", "#!/bin/sh\n", 0o755)
+        folder = os.path.dirname(script)
+        node = self.start(f"allow command {folder}/*\nallow command /bin/sh -c {folder}/*\ndeny command *\nallow env LEVEL\n")
+        for name, code, *words in (
+                ("plain", None, "--env", "LEVEL=1", "--", script, "--full"),
+                ("shell", None, "--shell", f"{script} --full"),
+                ("dots", "policy_denied", "--", folder + "/.." * folder.count("/") + "/bin/true"),
+                ("second", "policy_denied", "--shell", f"{script}; true"),
+                ("variable", "policy_setting_not_allowed", "--env", "BASH_ENV=/dev/null", "--", script)):
+            node.add(name, *NEVER, *words)
+            node.run("run", name, "--wait", status=None)
+            row = node.runs(name)[0]
+            self.assertEqual((row["outcome"], row["reason_code"]), ("denied" if code else "ok", code), name)
+        node.run("run", "plain", "--env", "PATH=/tmp", "--wait", status=None)
+        self.assertEqual(node.runs("plain")[0]["reason_code"], "policy_setting_not_allowed")
+
+    def test_policy_background(self):
+        node = self.start("deny background keep\n")
+        node.add("marked", *NEVER, "--shell", f"setsid prlimit --locks={BACKGROUND_MARK} sleep 600 > /dev/null 2>&1 & "
+                                              "until grep -qx sleep /proc/$!/comm; do :; done; echo $!")
+        node.run("run", "marked", "--wait")
+        pid = int(node.run("logs", "marked").stdout)
+        fleet.wait_until(lambda: not processes.is_running(pid), 30, "the marked process is killed")
+        self.assertEqual(node.runs("marked")[0]["reason_code"], "leftover_killed")
+        self.write("policy", "# nothing is denied\n")
+        node.run("run", "marked", "--wait")
+        self.assertIsNone(node.runs("marked")[0]["reason_code"])  # the mark is the right one
+
+
+@needs_root
+class Watchers(Case):
+
+    def test_user_stops_runner(self):
+        """Whether a signal arrives before exec is a race. So this checks which thread starts the watchers, and then
+        that stopped watchers do not hold up other jobs."""
+        node = self.fleet.first_node()
+        node.add("other", *NEVER, "--", "true")
+        node.run("add", "watch", "--file", self.fleet.path("none"), "--node", "one", "--user", "nobody", "--", "true")
+
+        def watchers():
+            return [pid for pid in processes.children_of(node.runner)
+                    if self.fleet.path("none") in " ".join(processes.command_of(pid))]
+        fleet.wait_until(watchers, 30, "the watcher runs")
+        watcher = watchers()[0]
+        with open(f"/proc/{node.runner}/task/{node.runner}/children", encoding="utf-8") as file:
+            self.assertNotIn(str(watcher), file.read().split())
+        os.kill(watcher, signal.SIGSTOP)
+        node.run("run", "other", "--wait")
+        os.kill(watcher, signal.SIGKILL)
+        fleet.wait_until(lambda: set(watchers()) - {watcher}, 30, "the watcher is replaced")
+
+    def test_busy_folder_hides_others(self):
+        node = self.fleet.first_node()
+        log = self.write("busy.log", "", 0o666)
+        for name in "busy", "calm":
+            os.mkdir(self.fleet.path(name))
+        node.run("add", "busy", "--file", self.fleet.path("busy"), "--quiet-for", "1ms", "--node", "one", "--user", "nobody",
+                 "--shell", f"echo >> {log}")
+        node.add("calm", "--file", self.fleet.path("calm"), "--quiet-for", "1ms", "--node", "one", "--", "true")
+        for count in range(fleet.count(20, 300)):
+            self.write(f"busy/{count}", "")
+            fleet.wait_until(lambda count=count: os.path.getsize(log) > count, 30, "the busy job runs for its file")
+        self.write("calm/the-one", "")
+        fleet.wait_until(lambda: node.ended("calm", "ok"), 30, "the calm job runs for its file")
+
+
+@needs_root
+class Import(Case):
+    SOURCES = {
+        "crontab": "0 3 * * * backup made-up\n",
+        "anacron": "1 5 daily backup made-up\n",
+        "kubernetes": "kind: CronJob\nmetadata: {name: a}\nspec:\n  schedule: 0 3 * * *\n  jobTemplate: {spec: {template: "
+                      "{spec: {containers: [{name: a, command: [backup, made-up]}]}}}}\n",
+    }
+
+    def give_away(self, *names):
+        nobody = pwd.getpwnam("nobody")
+        for name in names:
+            os.lchown(self.fleet.path(name), nobody.pw_uid, nobody.pw_gid)
+
+    def imported(self, *words):
+        answer = self.fleet.node("one").run("import", *words, "--zone", "UTC", status=None)
+        return answer.stdout + answer.stderr
+
+    def test_import_of_users_files(self):
+        path = self.fleet.path
+        os.mkdir(path("home"))
+        self.give_away("home")
+        for kind, text in self.SOURCES.items():
+            private = self.write(f"private/{kind}", text, 0o600)
+            os.symlink(private, path(f"home/{kind}"))
+            os.link(private, path(f"home/{kind}-hard"))
+            os.symlink(private, path(f"{kind}-link"))
+            os.symlink(f"home/{kind}", path(f"{kind}-link-of-root"))
+            self.give_away(f"home/{kind}", f"{kind}-link")
+            indirect = [path(name) for name in (f"home/{kind}", f"home/{kind}-hard", f"{kind}-link", f"{kind}-link-of-root")]
+            self.assertIn("made-up", self.imported(kind, private, "--user", "nobody"))
+            for source in indirect:
+                self.assertNotIn("made-up", self.imported(kind, source, "--user", "nobody"), source)
+            os.chmod(private, 0o644)
+            for source in indirect:
+                self.assertIn("made-up", self.imported(kind, source, "--user", "nobody"), source)
+
+    def test_users_files_do_not_become_jobs_of_root_unasked(self):
+        self.write("units/x.timer", "[Timer]\nOnCalendar=daily\n")
+        self.write("units/x.service", "[Service]\nExecStart=/bin/true\n")
+        self.write("cron.d/x", "0 3 * * * root true\n")
+        units, cron_d = self.fleet.path("units"), self.fleet.path("cron.d")
+        self.assertIn("user: root", self.imported("systemd", units))
+        self.assertIn("user: root", self.imported("crontab", cron_d))
+        self.give_away("units/x.service", "cron.d")
+        self.assertNotIn("user: root", self.imported("systemd", units))
+        self.assertNotIn("user: root", self.imported("crontab", cron_d))
+        self.assertIn("user: nobody", self.imported("systemd", units, "--user", "nobody"))
+        self.assertIn("user: root", self.imported("crontab", cron_d, "--user-field"))
+
+
+if __name__ == "__main__":
+    fleet_case.main()
