@@ -88,6 +88,27 @@ int64_t directory_node_labelled_ms(const struct directory_node *node, const stru
     return since_ms;
 }
 
+int64_t directory_node_matched_until_ms(const struct directory_node *node,
+                                        bool (*matches)(const void *context, const char *name,
+                                                        const struct labels *labels),
+                                        const void *context)
+{
+    if (matches(context, node->name, &node->labels))
+        return INT64_MAX;
+    const struct directory_record *admission = node->admission;
+    bool did_match =
+        admission && matches(context, admission->body.admission.name, &admission->invite->body.invite.labels);
+    int64_t until_ms = 0;
+    for (const struct directory_record *record = node->records; record; record = record->next) {
+        if (record->kind != ENVELOPE_NODE)
+            continue;
+        if (did_match)
+            until_ms = record->body.node.at_ms ? MAX_OF(until_ms, record->body.node.at_ms) : INT64_MAX;
+        did_match = matches(context, record->body.node.name, &record->body.node.labels);
+    }
+    return until_ms;
+}
+
 static void apply_admission(struct directory_node *node, const struct directory_record *record)
 {
     const struct admission *body = &record->body.admission;

@@ -47,6 +47,12 @@ int64_t directory_node_joined_ms(const struct directory_node *node);
 // Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if
 // it has had them from the start. The node must have them now.
 int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted);
+// Returns the time in Unix ms until which the node had a name and labels that `matches` accepts: 0 if it
+// never had, and INT64_MAX if it has them now or the change is undated.
+int64_t directory_node_matched_until_ms(const struct directory_node *node,
+                                        bool (*matches)(const void *context, const char *name,
+                                                        const struct labels *labels),
+                                        const void *context);
 // Recomputes all fields except `id` and `key` from the signed records about the node. At least one of those
 // records must make it a member (an admission or an operator-signed node record).
 void directory_node_update(struct directory_node *node, const struct authority_log *log);

@@ -96,6 +96,7 @@ void core_free(struct core *core)
     groups_deinit(&core->groups);
     retired_deinit(&core->ingest.retired);
     departed_deinit(&core->ingest.departed);
+    held_deinit(&core->ingest.held);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
     member_events_deinit(&core->sources.member_events);

@@ -167,6 +167,9 @@
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
         "node {node} does not answer takeover requests, so some runs may be duplicated; run " \
         "`katydid doctor` there") \
+    ROW(FINDING_RECORDS_IGNORED, OTHER, \
+        "node {node} reported runs of job {job:job} that it may not execute, so its records are ignored; if " \
+        "the node may be compromised, run `katydid expel {node}`") \
     ROW(FINDING_NODE_STALLED, OTHER, \
         "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \

@@ -100,6 +100,8 @@
     ROW(UPSTREAM_BEFORE_SCHEDULE, OTHER, "the upstream run ended before this schedule began") \
     ROW(UPSTREAM_TOO_OLD, OTHER, "the upstream run ended too long ago") \
     ROW(UPSTREAM_SIGNER_GONE, OTHER, "the node that signed the upstream result is no longer in the fleet") \
+    ROW(UPSTREAM_SIGNER_REFUSED, OTHER, \
+        "node {node} signed the result of upstream job {job:job}, but no known definition lets it run that job") \
     ROW(UPSTREAM_MISMATCH, OTHER, "the upstream results do not satisfy the job's dependencies") \
     ROW(UPSTREAM_OTHER_CAUSE, OTHER, "the upstream results belong to a different run") \
     ROW(EVENT_AT_EXCLUDED_TIME, OTHER, "the trigger event came at an excluded time: {cause:reason}") \

@@ -5,6 +5,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -95,6 +96,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
     // Ignore rows dated in the future. Each row is checked separately, because one record can hold both valid
     // rows and rows written while the clock was wrong.
     if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
+        return;
+    if (signer_check(api->jobs, row) == SIGNER_REFUSED)
         return;
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);

@@ -1,10 +1,11 @@
 // api_summaries.c - writes the summary of a run of a per-node job: one signed result that stands for all its
 // tasks, and by which the run triggers downstream jobs (triggers/sources/pending_summaries.h).
 //
-// The job's first replica writes it once every task has ended, or once only offline nodes remain and their
+// The first selected replica writes it once every task has ended, or once only offline nodes remain and their
 // catch-up window has closed. The outcome is the one that `katydid runs` shows. A late result may raise it,
 // and two summaries of one run trigger the same downstream run. The other replicas keep watching the run
 // until they see its summary, in case they become the first.
+#include "crdt/node_directory.h"
 #include "node/core/api/api.h"
 
 #include "node/core/effect.h"
@@ -19,6 +20,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/record_signer.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 
@@ -127,11 +129,19 @@ static void write_summary(struct api *api, const struct job *job, const struct s
     ledger_writer_write_result(api->ledger, &result);
 }
 
-static bool is_first_replica(const struct api *api, const struct job *job)
+// Returns true if this node is the first replica that the job selects. If there is none, the first replica
+// writes the summary, except of a success, which would not count (ledger/record_signer.h).
+static bool is_writer(const struct api *api, const struct job *job, enum ledger_status status)
 {
+    const struct signer_statement now = {.began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms};
     struct owner_rank rank;
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    return rank.count && node_id_equal(&rank.nodes[0], &api->self->id);
+    for (size_t i = 0; i < rank.count; i++) {
+        const struct directory_node *node = directory_find(&api->self->directory, &rank.nodes[i]);
+        if (node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX)))
+            return node_id_equal(&node->id, &api->self->id);
+    }
+    return status != LEDGER_OK && rank.count && node_id_equal(&rank.nodes[0], &api->self->id);
 }
 
 static const struct history_item *find_run(const struct api *api, struct answer *answer,
@@ -185,7 +195,8 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
         return true;
     if (left_ms >= 0)
         item->check_ms = MIN_OF(item->check_ms, now_ms + (uint64_t)left_ms + 1);
-    if (!is_first_replica(api, job) || (left_ms >= 0 && (outcome.open_count || outcome.offline_count)))
+    if (!is_writer(api, job, outcome.status) ||
+        (left_ms >= 0 && (outcome.open_count || outcome.offline_count)))
         return false;
     // This node may lack records, for example if it became a replica only recently. Only a success is certain
     // without asking the others.

@@ -326,6 +326,23 @@ static void find_silent(const struct api *api, struct found *found)
     }
 }
 
+// Reports the nodes whose records are ignored, each with the job of its latest one.
+static void find_ignored(const struct api *api, struct found *found)
+{
+    const struct held_records *held = &api->ingest->held;
+    AUTO_FREE struct node_id *signers = base_alloc(held->count + 1, sizeof *signers);
+    size_t count = 0;
+    for (size_t i = held->count; i-- > 0;) {
+        const struct held_row *item = &held->items[i];
+        if (!held_is_reported(item, api->self) || node_id_is_among(&item->signer, signers, count))
+            continue;
+        signers[count++] = item->signer;
+        add_problem(found, about_node(api, &item->signer),
+                    reason_make(REASON_FINDING_RECORDS_IGNORED, fleet_node_name(api->fleet, &item->signer),
+                                item->job));
+    }
+}
+
 // Returns the finding for a node that did not answer, which names the first jobs that only it can report on.
 static struct reason describe_unanswered(const struct api *api, const struct node_id *id)
 {
@@ -505,6 +522,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_degraded(api, &found);
     find_stalled(api, &found);
     find_silent(api, &found);
+    find_ignored(api, &found);
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
     compare_names(api, &found);

@@ -9,6 +9,7 @@
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/late_claims.h"
+#include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/local_due_times.h"
@@ -129,6 +130,7 @@ static void start_round(struct core *core)
     provisional_tick(&core->ledger);
     poison_guard_tick(&core->schedule);
     clone_tick(core);
+    ledger_apply_tick(&core->ingest);
     retired_tick(&core->ingest);
     departed_tick(&core->ingest);
     manual_runs_tick(&core->schedule);

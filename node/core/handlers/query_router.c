@@ -3,6 +3,7 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
+#include "node/core/job/signer_check.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
@@ -39,16 +40,20 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         run_events_row(&core->schedule, query, row);
         return;
     case QUERY_JOIN:
-        stored_joins_row(&core->sources, query, row);
+        if (signer_counts(signer_check(&core->jobs, row)))
+            stored_joins_row(&core->sources, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:
-        self_pause_row(&core->schedule, query, row);
+        if (signer_counts(signer_check(&core->jobs, row)))
+            self_pause_row(&core->schedule, query, row);
         return;
     case QUERY_HEALTH:
-        health_report_row(&core->schedule, query, row);
+        if (signer_counts(signer_check(&core->jobs, row)))
+            health_report_row(&core->schedule, query, row);
         return;
     case QUERY_METRICS:
-        node_metrics_row(&core->ingest, query, row);
+        if (signer_counts(signer_check(&core->jobs, row)))
+            node_metrics_row(&core->ingest, query, row);
         return;
     }
 }

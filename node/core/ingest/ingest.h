@@ -8,6 +8,7 @@
 #define NODE_CORE_INGEST_INGEST_H
 
 #include "node/core/ingest/departed_claims.h"
+#include "node/core/ingest/held_records.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
 #include "node/core/query/node_metrics.h"
@@ -28,6 +29,7 @@ struct ingest {
     struct retired_schedules retired;
     struct settlement settlement;
     struct departed_claims departed;
+    struct held_records held;
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned
     size_t query_count, query_capacity;

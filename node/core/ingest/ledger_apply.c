@@ -15,6 +15,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/ledger_writer.h"
@@ -360,12 +361,18 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         schedule_run_ended(ingest->schedule, job, &key);
 }
 
-static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row)
+static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row,
+                       enum signer_verdict verdict)
 {
     const struct ledger_skip *skip = &row->is.skip;
     if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer))
         return;
-    ledger_writer_apply_skip(ingest->jobs, job, skip);
+    // An old due time may still be queued, retried or rolling out. The owner knows that, and a bystander does
+    // not.
+    if (verdict == SIGNER_BYSTANDER && job->ownership.role == OWNER_STATE_OWNER)
+        outcomes_add_skip(ingest->jobs, job, skip);
+    else
+        ledger_writer_apply_skip(ingest->jobs, job, skip);
     correct_times(ingest, job, skip->at_ms);
     const struct ledger_occurrence *subject = &skip->occurrence;
     struct trigger_state *state = trigger_of(job, subject);
@@ -412,6 +419,15 @@ static void apply_cursor(struct ingest *ingest, const struct event_row *row)
                      covers_earlier(ingest, job, &row->signer, cursor->decided_ms - CLOCK_HORIZON_MS));
 }
 
+// Judges the row's signer. A previous owner may hand over its records in a takeover however late it is.
+static enum signer_verdict judge_signer(const struct ingest *ingest, const struct event_row *row)
+{
+    const enum signer_verdict verdict = signer_check(ingest->jobs, row);
+    const struct job *job = verdict == SIGNER_HISTORY_ONLY ? jobs_find(ingest->jobs, row_job(row)) : NULL;
+    return job && row->kind != EVENT_ROW_SKIP && takeover_is_queried(job, &row->signer) ? SIGNER_SELECTED
+                                                                                        : verdict;
+}
+
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
@@ -422,6 +438,11 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     if (!is_from_disk &&
         !(is_member ? is_near(ingest, row_last_due_ms(row)) : is_expelled_history(ingest, row)))
         return;
+    const enum signer_verdict verdict = judge_signer(ingest, row);
+    if (!signer_counts(verdict)) {
+        held_add(&ingest->held, ingest->self, row, verdict);
+        return;
+    }
     retired_apply_cursor(ingest, row);
     if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
         completions_add(ingest->sources, row);
@@ -436,10 +457,20 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     else if (job && row->kind == EVENT_ROW_RESULT)
         apply_result(ingest, job, row);
     else if (job && row->kind == EVENT_ROW_SKIP)
-        apply_skip(ingest, job, row);
+        apply_skip(ingest, job, row, verdict);
 }
 
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row)
 {
     ledger_apply_late(ingest, row, LATE_CLAIMS_LIVE);
+}
+
+static void apply_released(void *ingest, const struct event_row *row)
+{
+    ledger_apply_late(ingest, row, LATE_CLAIMS_CATCH_UP);
+}
+
+void ledger_apply_tick(struct ingest *ingest)
+{
+    held_release(&ingest->held, ingest->jobs, apply_released, ingest);
 }

@@ -4,6 +4,7 @@
 // Records from the disk and from peers take the same path, and the outcome does not depend on their order.
 // Under rule 7 (docs/protocol.md), an implausible record is stored as history but does not affect scheduling.
 // These records are implausible:
+// - records whose signer has no say on the job (ledger/record_signer.h);
 // - an expelled node's records about future due times;
 // - records whose due time (or last due time, if they cover several) is too far ahead of the local clock;
 // - claims for times that are not due, on behalf of other nodes, or without an epoch;
@@ -41,6 +42,8 @@ enum {
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row);
 // Like ledger_apply_row(), for a row that came by anti-entropy or was read back from the disk.
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source);
+// Applies the held rows that count by now (held_records.h). Call once per second.
+void ledger_apply_tick(struct ingest *ingest);
 // Returns true if the row covers due times that cannot have come yet. The node that wrote it had a wrong
 // clock and will withdraw the record (clock/clock_trust.h), so this node neither applies nor stores it.
 bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row);

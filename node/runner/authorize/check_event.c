@@ -248,11 +248,57 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
                                                            : check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
 }
 
-// Verifies a start caused by the results of upstream jobs. The results must be signed by nodes of the fleet,
-// and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
-// excludes other wildcard-triggered jobs, because it lacks the upstream definitions. A compromised network
-// process holds this node's key and can forge a result, but that only lets it start an operator-signed
-// downstream job at its signed rate.
+// Judges an upstream result by the version that it names, which an edit or a deletion has replaced. `current`
+// is NULL if the job is deleted.
+static enum signer_verdict judge_by_own_version(const struct check *check, const struct proofs_result *result,
+                                                const struct rollback_entry *latest,
+                                                const struct definition *current)
+{
+    struct verified_records *verified = check->context->verified;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition own;
+    if (!definition_cache_decode(&verified->definitions, &result->definition, &arena, &own) ||
+        rollback_find(&verified->rollback, own.namespace_name, own.name) != latest)
+        return SIGNER_REFUSED;
+    int64_t until_ms = own.incarnation + 1 == rollback_incarnation(latest) ? INT64_MAX : 0;
+    if (current)
+        until_ms =
+            stamp_wall_ms(own.incarnation == current->incarnation ? current->nodes_since : current->since);
+    return signer_judge(&result->statement, verified_node(verified, &result->signer), &own, until_ms);
+}
+
+// Checks that the signer of an upstream result has a say on that job (ledger/record_signer.h). The rollback
+// guard names the job's current definition, so the network process cannot present an older one in its place.
+static int verify_upstream_signer(struct check *check, const struct proofs_result *result)
+{
+    struct verified_records *verified = check->context->verified;
+    const struct directory_node *signer = verified_find_node(verified, &result->signer);
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    if (!signer)
+        return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
+    // Any node may say that an old run did not happen, and the runner cannot tell the age of another job's
+    // run.
+    if (result->statement.is_open_to_all)
+        return 0;
+    const struct rollback_entry *latest = name_split_job(result->job, namespace_name, name)
+                                              ? rollback_find(&verified->rollback, namespace_name, name)
+                                              : NULL;
+    const bool exists = latest && rollback_incarnation(latest) % 2;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition current;
+    if (exists &&
+        !definition_cache_decode(&verified->definitions, &latest->definition.by.id, &arena, &current))
+        return check_need(check, &latest->definition.by.id);
+    if ((exists && signer_counts(signer_judge(&result->statement, signer, &current, INT64_MAX))) ||
+        (latest && signer_counts(judge_by_own_version(check, result, latest, exists ? &current : NULL))))
+        return 0;
+    return check_deny(check, REASON_UPSTREAM_SIGNER_REFUSED, signer->name, result->job);
+}
+
+// Verifies a start caused by the results of upstream jobs. Each must be signed by a node that may run its
+// job, and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
+// excludes other wildcard-triggered jobs. If the upstream job may run here, a compromised network process can
+// forge its result, but that only lets it start an operator-signed downstream job at its signed rate.
 static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
 {
     const struct verified_records *verified = check->context->verified;
@@ -264,8 +310,6 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
     for (size_t i = 0; i < count; i++) {
         if (!proof || !proof->results[i])
             return check_need(check, &check->start->cause_record);
-        if (!verified_find_node(verified, &proof->results[i]->signer))
-            return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
         if (proof->results[i]->is_task && check->definition.spread != DEFINITION_SPREAD_ALL)
             return check_deny(check, REASON_UPSTREAM_MISMATCH);
         results[i] = proof->results[i]->upstream;
@@ -274,6 +318,11 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
     }
     if (verify_upstream_cause(check, trigger, results, count))
         return CHECK_DENIED;
+    for (size_t i = 0; i < count; i++) {
+        int outcome = verify_upstream_signer(check, proof->results[i]);
+        if (outcome)
+            return outcome;
+    }
     check->after =
         (struct rate_limit_after){check->job_hash, {{0}}, check->start->cause_record, check->context->now_ms};
     if (!trigger->all)

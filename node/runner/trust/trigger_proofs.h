@@ -9,6 +9,7 @@
 #define NODE_RUNNER_TRUST_TRIGGER_PROOFS_H
 
 #include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/ledger/record_signer.h"
 #include "proto/record/change_records.h"
 
 enum {
@@ -38,6 +39,8 @@ struct proofs_event {
 struct proofs_result {
     char job[NAME_JOB_SIZE];
     struct node_id signer;
+    struct signer_statement statement;
+    struct hash definition; // the version that the run claims to have executed, or zero for a skip record
     bool is_task; // the result of this node's task alone, which triggers only a job that runs on every node
     struct run_id run; // run id, or zero for a skip record
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field

@@ -289,6 +289,7 @@ static struct proofs_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
     struct proofs_result result = {.signer = row->signer,
+                                   .statement = signer_statement_of(row),
                                    .is_task = !node_id_is_zero(&occurrence->target),
                                    .upstream = {.occurrence = occurrence_id_of_run(occurrence),
                                                 .due_ms = occurrence->due_ms,
@@ -298,6 +299,7 @@ static struct proofs_result result_of(const struct event_row *row)
     memcpy(result.job, occurrence->job, sizeof result.job);
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
+        result.definition = row->is.result.definition;
         buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);
     }
     return result;

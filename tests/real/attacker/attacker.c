@@ -63,6 +63,7 @@ static const struct {
     {"push", 3, attacker_push},           {"runner", 2, attacker_runner},
     {"pester", 4, attacker_pester},       {"sign-needs", 7, attacker_sign_needs},
     {"sign-node", 6, attacker_sign_node}, {"sign-admission", 5, attacker_sign_admission},
+    {"sign-run", 5, attacker_sign_run},
 };
 
 int main(int argc, char **argv)

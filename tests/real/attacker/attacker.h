@@ -45,6 +45,9 @@ int attacker_sign_node(int argc, char **argv);
 // invite of TOKEN, for a new node key. The proof is made with the token if KEY is `token`, and else with the
 // node key.
 int attacker_sign_admission(int argc, char **argv);
+// `sign-run FILE DIR ok|self-paused JOB DUE_MS`: writes a result or a skip record of the job's first
+// schedule, signed by the node in DIR.
+int attacker_sign_run(int argc, char **argv);
 // `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
 int attacker_put(int argc, char **argv);
 // `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until

@@ -15,7 +15,9 @@ static void send_list(struct stream *stream, char **paths, int count)
         items[i] = buffer_view(&envelopes[i]);
     }
     message_list_encode(items, (size_t)count, &body);
-    if (stream_send(stream, MESSAGE_RECORDS, buffer_view(&body)) != 0)
+    const uint8_t kind = count && items[0].size ? items[0].data[0] : 0;
+    const bool is_of_run = kind == ENVELOPE_RESULT || kind == ENVELOPE_SKIP;
+    if (stream_send(stream, is_of_run ? MESSAGE_STORE : MESSAGE_RECORDS, buffer_view(&body)) != 0)
         attacker_fail("the records are too large for one frame");
     // Messages are handled in order, so the reply to this query proves that the records were processed.
     buffer_clear(&body);

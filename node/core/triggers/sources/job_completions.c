@@ -3,6 +3,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
+#include "crdt/table_job_merge.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/calendar/calendar_trigger.h"
@@ -333,6 +334,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
                                       .result = {.status = is_result ? result->status : skip->status,
                                                  .ended_ms = is_result ? result->ended_ms : skip->at_ms},
                                       .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
+                                      .definition = is_result ? result->definition : (struct hash){{0}},
                                       .position = position};
     const bool is_task = !node_id_is_zero(&fields.occurrence.target);
     if (is_task && !add_task(sources, row))
@@ -600,6 +602,19 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
     return is_found;
 }
 
+// Sends the runner the records by which it decides whether the item's signer may run the upstream job.
+static void prove_signer(struct trigger_sources *sources, const struct completions_item *item)
+{
+    const struct table_job *upstream = jobs_row(sources->jobs, item->occurrence.job);
+    const struct table_record *current = upstream ? upstream->active : NULL;
+    if (!node_id_equal(&item->signer, &sources->self->id))
+        runner_feed_node(sources->self, &item->signer);
+    if (current)
+        runner_feed_record(sources->self, &current->id.hash);
+    if (!current || !hash_equal(&current->id.hash, &item->definition))
+        runner_feed_record(sources->self, &item->definition);
+}
+
 bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
@@ -607,8 +622,7 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
         const struct completions_item *item = view.items[found.chosen[i]];
-        if (!node_id_equal(&item->signer, &sources->self->id))
-            runner_feed_node(sources->self, &item->signer);
+        prove_signer(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,
                                     .record = occurrence_id_of_run(&downstream).hash,

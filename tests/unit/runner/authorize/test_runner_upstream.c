@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "crdt/hlc_stamp.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
@@ -23,6 +24,8 @@ static const char *const UP[] = {"main/up"}, *const BOTH[] = {"main/up", "main/o
 
 static struct frame_start define(struct support_runner *runner, const char *const *jobs, size_t count)
 {
+    for (size_t i = 0; i < count; i++)
+        (void)support_attack_define_plain(runner, name_short_job(jobs[i]));
     const struct definition_trigger trigger = {
         .kind = DEFINITION_AFTER, .jobs = jobs, .job_count = count, .all = count > 1};
     struct definition definition =
@@ -233,6 +236,54 @@ static void same_result_starts_the_job_once(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
+// Signs version `version` of the job `up`, which selects the node `node` since `since_ms`.
+static struct hash move_upstream(struct support_runner *runner, uint64_t version, const char *node,
+                                 int64_t since_ms)
+{
+    struct definition definition = support_runner_definition(runner, "up", "true");
+    definition.version = version;
+    definition.nodes_since = stamp_of_wall_ms(since_ms);
+    snprintf(definition.node, sizeof definition.node, "%s", node);
+    return support_attack_define(runner, &definition).definition;
+}
+
+static void result_of_a_node_that_may_not_run_the_job_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const int64_t due_ms = support_runner_due(), week_ms = 7 * 24 * 3600 * 1000;
+    struct ledger_result result = result_of("main/up", due_ms, LEDGER_OK);
+    const struct hash anywhere = move_upstream(runner, 2, "", 0);
+    const struct hash versions[] = {anywhere, move_upstream(runner, 3, "elsewhere", due_ms - week_ms),
+                                    start.definition};
+    start.cause_record = occurrence_of(&result);
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
+        result.definition = versions[i];
+        assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+        support_attack_denied(runner, &start, 4, "no known definition lets it run");
+    }
+    // The run was in progress when the job was moved.
+    (void)move_upstream(runner, 4, "another", due_ms);
+    result.definition = anywhere;
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_started(runner, &start);
+}
+
+static void result_of_a_deleted_job_needs_its_definition(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    const struct hash last = move_upstream(runner, 2, "", 0);
+    assert_true(support_attack_delete(runner, &runner->alice, "up", 2));
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "no known definition lets it run");
+    result.definition = last;
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_started(runner, &start);
+}
+
 static void fan_in_needs_all_upstream_results(void **state)
 {
     struct support_runner *runner = *state;
@@ -282,12 +333,20 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(start_without_upstream_result_is_refused),  TEST(result_of_wrong_job_or_outcome_is_denied),
-        TEST(cause_not_matching_the_result_is_denied),   TEST(result_of_a_single_shard_is_rejected),
-        TEST(result_not_signed_by_a_node_is_rejected),   TEST(result_older_than_the_schedule_is_denied),
-        TEST(task_of_one_node_starts_no_single_job),     TEST(each_run_of_a_range_proves_one_start),
-        TEST(surplus_result_does_not_reach_the_command), TEST(same_result_starts_the_job_once),
-        TEST(fan_in_needs_all_upstream_results),         TEST(dependent_starts_are_rate_limited_per_hour),
+        TEST(start_without_upstream_result_is_refused),
+        TEST(result_of_wrong_job_or_outcome_is_denied),
+        TEST(cause_not_matching_the_result_is_denied),
+        TEST(result_of_a_single_shard_is_rejected),
+        TEST(result_not_signed_by_a_node_is_rejected),
+        TEST(result_older_than_the_schedule_is_denied),
+        TEST(task_of_one_node_starts_no_single_job),
+        TEST(each_run_of_a_range_proves_one_start),
+        TEST(surplus_result_does_not_reach_the_command),
+        TEST(same_result_starts_the_job_once),
+        TEST(result_of_a_node_that_may_not_run_the_job_is_denied),
+        TEST(result_of_a_deleted_job_needs_its_definition),
+        TEST(fan_in_needs_all_upstream_results),
+        TEST(dependent_starts_are_rate_limited_per_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,67 @@
+#include "node/ledger/record_signer.h"
+
+#include "crdt/directory_node.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/limits.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+#include "proto/record/spread_settings.h"
+
+struct signer_statement signer_statement_of(const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    const bool is_result = row->kind == EVENT_ROW_RESULT;
+    const bool is_bound = !node_id_is_zero(&of->target) && !spread_task_of(&of->target).count;
+    const int64_t written_ms = row_written_ms(row);
+    const int64_t started_ms =
+        is_result && row->is.result.started_ms ? row->is.result.started_ms : written_ms;
+    return (struct signer_statement){
+        .began_ms = of->due_ms ? row_last_due_ms(row) : started_ms,
+        .written_ms = written_ms,
+        .is_for_other_node = is_result && is_bound && !node_id_equal(&of->target, &row->signer),
+        .is_open_to_all = row->kind == EVENT_ROW_SKIP ? reason_code(row->is.skip.reason) != REASON_SELF_PAUSED
+                                                      : row_is_summary(row) && row_status(row) != LEDGER_OK &&
+                                                            !row->is.result.values.size};
+}
+
+static bool selects(const void *context, const char *name, const struct labels *labels)
+{
+    const struct definition *definition = context;
+    return labels_cover(labels, &definition->where) && definition_allows_name(definition, name);
+}
+
+static enum signer_verdict judge_selection(const struct signer_statement *statement,
+                                           const struct directory_node *signer,
+                                           const struct definition *definition, int64_t until_ms)
+{
+    if (definition)
+        until_ms = MIN_OF(until_ms, directory_node_matched_until_ms(signer, selects, definition));
+    if (until_ms == INT64_MAX)
+        return SIGNER_SELECTED;
+    const int64_t limit_ms = definition && definition->time_limit_ms ? (int64_t)definition->time_limit_ms
+                                                                     : DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    const int64_t grace_ms = definition ? LIMIT_REPLACED_UNSIGNED_MS : SIGNER_UNKNOWN_VERSION_MS;
+    if (!until_ms || (!definition && statement->began_ms - LIMIT_REPLACED_UNSIGNED_MS > until_ms))
+        return SIGNER_REFUSED;
+    return statement->began_ms - grace_ms <= until_ms &&
+                   statement->written_ms - limit_ms - LIMIT_REPLACED_UNSIGNED_MS <= until_ms
+               ? SIGNER_SELECTED
+               : SIGNER_HISTORY_ONLY;
+}
+
+enum signer_verdict signer_judge(const struct signer_statement *statement,
+                                 const struct directory_node *signer, const struct definition *definition,
+                                 int64_t until_ms)
+{
+    if (statement->is_for_other_node)
+        return SIGNER_REFUSED;
+    const enum signer_verdict verdict = judge_selection(statement, signer, definition, until_ms);
+    if (verdict == SIGNER_SELECTED || !statement->is_open_to_all)
+        return verdict;
+    return statement->is_too_old ? SIGNER_BYSTANDER : SIGNER_NOT_YET;
+}
+
+bool signer_counts(enum signer_verdict verdict)
+{
+    return verdict >= SIGNER_BYSTANDER;
+}
