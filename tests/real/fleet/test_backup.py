@@ -54,6 +54,8 @@ class Backup(fleet_case.FleetCase):
         self.assertIn("root keys are never backed up", output)
         self.assertEqual(os.stat(self.file).st_mode & 0o777, 0o600)
         self.assertNotIn(b"storage", read(self.file))
+        ticks = len(self.nas.ended("tick"))
+        fleet.wait_until(lambda: len(self.nas.ended("tick")) > ticks + 1, 30, "a due time of the paused job has passed")
         self.lose(self.nas, pi)
 
         back = self.new.ask("init", "--from", self.file)

@@ -247,9 +247,18 @@ static void add_closing(struct restoring *restoring, uint8_t kind, const struct 
     sodium_memzero(&signer, sizeof signer);
 }
 
-// Signs a `missed` record for the due times of the cursor's trigger between the backup and the restore.
+// Returns the time after which the job's due times were missed: the backup, or the end of its pauses.
+static int64_t missed_after_ms(const struct restoring *restoring, const struct table_job *job)
+{
+    int64_t after_ms = restoring->made_ms;
+    for (const struct table_record *pause = NULL; (pause = table_job_next_pause(job, pause));)
+        after_ms = MAX_OF(after_ms, pause->until_ms ? pause->until_ms - 1 : restoring->restored_ms);
+    return MIN_OF(after_ms, restoring->restored_ms);
+}
+
+// Signs a `missed` record for the due times of the cursor's trigger between `after_ms` and the restore.
 static void sign_missed(struct restoring *restoring, const struct due *due,
-                        const struct ledger_cursor *cursor)
+                        const struct ledger_cursor *cursor, int64_t after_ms)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct ledger_skip skip = {.occurrence = {.incarnation = cursor->incarnation,
@@ -260,9 +269,8 @@ static void sign_missed(struct restoring *restoring, const struct due *due,
                                .reason = REASON_CONST(DUE_BEFORE_RESTORE),
                                .at_ms = cursor->decided_ms};
     memcpy(skip.occurrence.job, cursor->job, sizeof skip.occurrence.job);
-    skip.count =
-        due_count_between(due, restoring->made_ms, cursor->decided_ms, UINT32_MAX, &skip.last_due_ms);
-    if (!skip.count || !due_next(due, restoring->made_ms, &skip.occurrence.due_ms))
+    skip.count = due_count_between(due, after_ms, cursor->decided_ms, UINT32_MAX, &skip.last_due_ms);
+    if (!skip.count || !due_next(due, after_ms, &skip.occurrence.due_ms))
         return;
     ledger_skips_encode(&skip, 1, &body);
     add_closing(restoring, ENVELOPE_SKIP, &body);
@@ -292,7 +300,7 @@ static void close_due_times(struct restoring *restoring, const struct table_job 
         name_join_job(definition.namespace_name, definition.name, cursors[i].job);
         if (has_calendars && due_has_calendar(&definition.triggers[i])) {
             cursors[i].decided_ms = restoring->restored_ms;
-            sign_missed(restoring, preview.dues[calendar++], &cursors[i]);
+            sign_missed(restoring, preview.dues[calendar++], &cursors[i], missed_after_ms(restoring, job));
         }
     }
     if (definition.trigger_count) {
