@@ -291,6 +291,8 @@ static bool has_proof(const struct directory *directory, const struct directory_
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
+    if (record->kind == ENVELOPE_NODE && !is_new_node)
+        return false; // a node that has filled the directory must not thereby prevent its own expulsion
     return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }

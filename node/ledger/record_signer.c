@@ -34,6 +34,8 @@ static enum signer_verdict judge_selection(const struct signer_statement *statem
                                            const struct directory_node *signer,
                                            const struct definition *definition, int64_t until_ms)
 {
+    if (definition && definition->node[0] && signer->has_weak_name && signer->has_lost_name)
+        return SIGNER_REFUSED;
     if (definition)
         until_ms = MIN_OF(until_ms, directory_node_matched_until_ms(signer, selects, definition));
     if (until_ms == INT64_MAX)

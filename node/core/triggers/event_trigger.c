@@ -36,7 +36,7 @@ static bool is_from(const struct self *self, const struct definition_trigger *tr
     const struct directory_node *node = directory_find(&self->directory, &item->signer);
     return trigger->from != DEFINITION_FROM_OPERATORS && node &&
            labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+           (!trigger->node[0] || (!node->has_lost_name && strcmp(trigger->node, node->name) == 0));
 }
 
 bool event_trigger_matches(const struct self *self, const struct definition_trigger *trigger,

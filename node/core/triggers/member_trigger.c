@@ -26,7 +26,7 @@ bool triggers_matches_member(const struct self *self, const struct definition_tr
     const struct directory_node *node = directory_find(&self->directory, &change->member.node);
     return node && (trigger->changes & change->member.change) &&
            labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+           (!trigger->node[0] || (!node->has_lost_name && strcmp(trigger->node, node->name) == 0));
 }
 
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,

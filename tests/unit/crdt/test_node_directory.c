@@ -256,7 +256,9 @@ static void second_admission_does_not_relabel_a_node(void **state)
     assert_int_equal(submit(support_sign_keys(&third, &admitted.id, 1)), 0);
     for (uint32_t use = 0; use < 2; use++) { // two tries, so that one may have a lower record id
         struct admission capture = an_admission(&rogue_envelope, use, THIRD);
+        capture.at_ms -= 1000;
         assert_int_equal(submit(support_sign_admission(&second, &capture)), 0);
+        assert_int_equal(directory_node_joined_ms(node(THIRD)), SUPPORT_WALL_MS);
         // The admission named in the keys record wins
         assert_string_equal(labels_find(&node(THIRD)->labels, "site"), "berlin");
     }
@@ -380,6 +382,24 @@ static void inviter_cannot_change_what_the_joiner_signed(void **state)
 }
 
 // --- conflicts and revocation ------------------------------------------------
+
+static void full_directory_still_accepts_a_node_record(void **state)
+{
+    (void)state;
+    const struct invite invite = an_invite(FIRST);
+    struct support_envelope envelope = support_sign_invite(&alice, &invite);
+    uint8_t *key =
+        memmem(envelope.bytes.data, envelope.bytes.size, &invite.token_key, sizeof invite.token_key);
+    int outcome = 0;
+    for (uint32_t i = 0; !outcome; i++) { // restoring skips the signature, so one signed invite is enough
+        memcpy(key, &i, sizeof i);
+        outcome = directory_restore(&directory, &trust.log, buffer_view(&envelope.bytes));
+    }
+    assert_int_equal(outcome, DIRECTORY_FULL);
+    assert_int_equal(submit(support_sign_node(&alice, FIRST, &berlin, 2, 2)), 0);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &berlin, 1, 2)), DIRECTORY_FULL);
+    support_envelope_deinit(&envelope);
+}
 
 static void second_admission_for_one_use_unseats_nobody(void **state)
 {
@@ -636,6 +656,7 @@ int main(void)
         TEST(node_record_needs_an_unrestricted_key),
         TEST(narrowed_key_keeps_listed_nodes_and_adds_none),
         TEST(inviter_cannot_change_what_the_joiner_signed),
+        TEST(full_directory_still_accepts_a_node_record),
         TEST(second_admission_for_one_use_unseats_nobody),
         TEST(listed_admissions_survive_operator_revocation),
         TEST(revoked_node_is_flagged_and_cannot_admit),
