@@ -16,7 +16,9 @@
 enum {
     UPDATE_MS = 10 * 1000,
     BURST_MS = 3600 * 1000, // JOINS_BURST_MAX applies to keys up to this age
-    SAVE_MS = 60 * 1000,    // a key is written to disk once it has been open this long
+    // A key is written to disk once it has been open this long. A restarted node cannot tell whether an
+    // unwritten key is open, so an edit would leave no record of that key.
+    SAVE_MS = 2000,
 };
 
 static_assert(STORED_JOINS_KEY_MAX >= 2 * JOINS_BURST_MAX, "the owner needs time to give up the excess");
@@ -329,13 +331,15 @@ static void save_open(struct trigger_sources *sources, const struct job *job,
                                        .cause = upstream_join_cause(of, &group->key),
                                        .root = group->key.root,
                                        .schedule_version = job->spec.schedule_version,
-                                       .is_recent = opened_ms(group) >= sources->self->wall_ms - SAVE_MS};
+                                       .is_recent = opened_ms(group) > sources->self->wall_ms - SAVE_MS};
         if (!group->is_open)
             stored_joins_remove(stored, &key);
         else if (group->is_certain && find_awaited(sources, job, of, group, &key.awaited))
             stored_joins_save(stored, &key);
         else if (group->is_certain || !group->is_excess)
             stored_joins_keep(stored, &key);
+        if (group->is_certain && key.is_recent) // come back to write the key
+            sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->self->now_ms + SAVE_MS);
     }
 }
 
@@ -412,6 +416,8 @@ void joins_update(struct trigger_sources *sources)
             update_join(sources, downstream->job, downstream->trigger);
     }
     stored_joins_write(sources);
+    if (sources->stored_joins.is_unwritten)
+        sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->stored_joins.write_ms);
 }
 
 void joins_tick(struct trigger_sources *sources)

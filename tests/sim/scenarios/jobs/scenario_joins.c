@@ -402,11 +402,52 @@ static void edit_that_ends_a_join_records_its_open_keys(void **state)
         define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
         define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
         define(sim, join);
-        scenario_until(sim, "2026-09-22 10:06:10"); // the newest of the three keys is not on disk yet
+        scenario_until(sim, "2026-09-22 10:06:10");
         join.waits = variant ? &AFTER_B : &BY_DAY;
         define(sim, join);
         sim_run(sim, MINUTES(15));
         assert_int_equal(missed_count(sim->nodes[0]), 3);
+        scenario_end(sim);
+    }
+}
+
+static void count_cancelled(const struct control_reply *reply, void *count)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_CANCELLED)
+        *(size_t *)count += (size_t)reply->is.run.count;
+}
+
+// The key is a few seconds old when all nodes lose what they have in memory.
+static void edit_near_a_restart_records_a_new_key(void **state)
+{
+    (void)state;
+    for (size_t variant = 0; variant < 4; variant++) {
+        const bool deletes = variant % 2, restarts_first = variant / 2;
+        struct sim *sim = scenario_begin(15, 3, "2026-09-22 02:29:00");
+        size_t count = 0;
+        define(sim, daily("a", "2026-09-22 02:30:00"));
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
+        define(sim, (struct sim_job){.name = "join", .waits = variant % 3 ? &BY_ROOT : &BY_DAY});
+        scenario_until(sim, "2026-09-22 02:30:06");
+        for (size_t step = 0; step < 2; step++) {
+            if (step != restarts_first) {
+                for (size_t i = 0; i < 3; i++) {
+                    sim_node_power_cut(sim->nodes[i]);
+                    sim_node_switch_on(sim->nodes[i]);
+                    sim_run(sim, SECONDS(3));
+                }
+            } else if (deletes) {
+                scenario_delete(sim->nodes[0], "join");
+            } else {
+                define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B});
+            }
+            sim_run(sim, SECONDS(1));
+        }
+        sim_run(sim, MINUTES(3));
+        scenario_request(sim->nodes[0],
+                         &(struct control_request){.kind = CONTROL_RUNS, .job = "main/join", .limit = 500},
+                         deletes ? count_cancelled : count_missed, &count);
+        assert_int_equal(count, 1);
         scenario_end(sim);
     }
 }
@@ -491,6 +532,7 @@ int main(void)
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
         cmocka_unit_test(edit_that_ends_a_join_records_its_open_keys),
+        cmocka_unit_test(edit_near_a_restart_records_a_new_key),
         cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
         cmocka_unit_test(per_node_join_after_a_boot_waits_only_on_that_node),
     };
