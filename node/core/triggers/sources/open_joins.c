@@ -38,6 +38,9 @@ struct group { // the first fitting result of each upstream job for one key
     uint32_t ended; // bit set of the upstream jobs that have a result with any outcome
     bool is_open;
     bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
+    // A window that is known to be open but expects no result, as after a manual run. It is never given up
+    // with a record, but an edit that ends the join records it.
+    bool is_unawaited;
     bool is_excess;
     bool is_foreign; // the root may be a file change or a boot on another node, which leaves this one no task
                      // to wait for
@@ -307,6 +310,8 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
         group->is_inherited = is_inherited(sources, job, of, id, group);
         group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
                             find_awaited(sources, job, of, group, &awaited);
+        group->is_unawaited = of->window && group->is_open && !group->is_certain &&
+                              opened_ms(group) >= known_ms && opened_ms(group) > of->since_ms;
         open_count += group->is_open;
         const bool is_recent = opened_ms(group) > sources->self->wall_ms - BURST_MS;
         group->is_excess = open_count > (is_recent ? JOINS_BURST_MAX : JOINS_OPEN_MAX);
@@ -325,20 +330,23 @@ static void save_open(struct trigger_sources *sources, const struct job *job,
     struct stored_joins *stored = &sources->stored_joins;
     const uint64_t id = stored_joins_id(sources, job, of->index);
     for (const struct group *group = groups; group < groups + count; group++) {
-        if (!group->is_certain && !stored->count)
+        if (!group->is_certain && !group->is_unawaited && !stored->count)
             continue;
         struct stored_joins_key key = {.join = id,
                                        .cause = upstream_join_cause(of, &group->key),
                                        .root = group->key.root,
                                        .schedule_version = job->spec.schedule_version,
+                                       .awaited = UINT8_MAX, // none
                                        .is_recent = opened_ms(group) > sources->self->wall_ms - SAVE_MS};
+        const bool is_new_window = group->is_unawaited && !group->is_excess && !key.is_recent &&
+                                   !stored_joins_is_listed(stored, &key);
         if (!group->is_open)
             stored_joins_remove(stored, &key);
-        else if (group->is_certain && find_awaited(sources, job, of, group, &key.awaited))
+        else if (group->is_certain ? find_awaited(sources, job, of, group, &key.awaited) : is_new_window)
             stored_joins_save(stored, &key);
         else if (group->is_certain || !group->is_excess)
             stored_joins_keep(stored, &key);
-        if (group->is_certain && key.is_recent) // come back to write the key
+        if ((group->is_certain || group->is_unawaited) && key.is_recent) // come back to write the key
             sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->self->now_ms + SAVE_MS);
     }
 }

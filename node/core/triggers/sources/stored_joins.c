@@ -260,7 +260,8 @@ void stored_joins_check(struct trigger_sources *sources, const struct job *job, 
     for (size_t i = first_of(stored, id); is_of(stored, i, id); i++) {
         struct stored_joins_key *key = &stored->keys[i];
         key->is_needed |= !join->is_recalled; // its results may still come from disk
-        if (key->is_needed || job->ownership.role != OWNER_STATE_OWNER ||
+        // A key that awaits no upstream job is dropped with its results
+        if (key->is_needed || key->awaited == UINT8_MAX || job->ownership.role != OWNER_STATE_OWNER ||
             stored_joins_has_run(sources, job, trigger, &key->cause))
             continue;
         key->is_needed = true;

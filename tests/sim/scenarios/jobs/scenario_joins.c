@@ -452,6 +452,30 @@ static void edit_near_a_restart_records_a_new_key(void **state)
     }
 }
 
+// The window began before the jobs existed, and a manual run opened it, so it never becomes overdue.
+static void edit_records_a_window_that_a_manual_run_opened(void **state)
+{
+    (void)state;
+    for (size_t restarts = 0; restarts < 2; restarts++) {
+        struct sim *sim = scenario_begin(16, 3, "2026-09-22 10:00:30");
+        define(sim, daily("a", "2026-09-22 02:30:00"));
+        define(sim, daily("b", "2026-09-22 02:45:00"));
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .node = "n2"});
+        sim_run(sim, SECONDS(10));
+        scenario_run_now(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(6));
+        for (size_t i = 0; restarts && i < 3; i++)
+            restart(sim->nodes[i]);
+        sim_run(sim, restarts * MINUTES(12));
+        assert_int_equal(wait_of(sim).since_ms, 0);
+        assert_int_equal(missed_count(sim->nodes[0]), 0);
+        define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B, .node = "n2"});
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(missed_count(sim->nodes[0]), 1);
+        scenario_end(sim);
+    }
+}
+
 static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
 {
     (void)state;
@@ -533,6 +557,7 @@ int main(void)
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
         cmocka_unit_test(edit_that_ends_a_join_records_its_open_keys),
         cmocka_unit_test(edit_near_a_restart_records_a_new_key),
+        cmocka_unit_test(edit_records_a_window_that_a_manual_run_opened),
         cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
         cmocka_unit_test(per_node_join_after_a_boot_waits_only_on_that_node),
     };
