@@ -13,6 +13,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/open_joins.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/retry_backoff.h"
 #include "proto/record/definition.h"
 
@@ -282,6 +283,19 @@ static void find_offline_task(struct search *search)
     }
 }
 
+// Finds a run of a per-node job that holds up its downstream jobs, because an online node has no record of
+// it.
+static void find_absent_task(struct search *search)
+{
+    const struct summaries *summaries = &search->schedule->sources->summaries;
+    for (size_t i = 0; i < summaries->count; i++) {
+        const struct summaries_item *item = &summaries->items[i];
+        if (item->absent_ms && item->run.incarnation == search->job->incarnation &&
+            strcmp(item->run.job, search->job->name) == 0 && is_late(search, item->absent_ms))
+            add(search, item->absent_ms, REASON_CONST(OVERDUE_UNFINISHED));
+    }
+}
+
 bool overdue_find(const struct schedule *schedule, const struct job *job, const struct overdue_view *view,
                   struct overdue *ret)
 {
@@ -304,6 +318,8 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
     }
     if (view->has_offline_tasks && job->spec.is_per_node && !search.found.since_ms)
         find_offline_task(&search);
+    if (job->spec.is_per_node && !search.found.since_ms)
+        find_absent_task(&search);
     search.found.has_hung_run = has_hung_run;
     if (search.found.since_ms)
         *ret = search.found;

@@ -178,6 +178,18 @@ static bool defer_to_earlier_run(struct api *api, const struct history *history,
     return false;
 }
 
+// Notes whether the run waits for an online node that has no record of it (alerts/overdue.c reports that).
+static void note_absent_tasks(const struct api *api, const struct history_item *run,
+                              struct summaries_item *item)
+{
+    bool is_absent = false;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        is_absent |= task->is_derived && !fleet_is_offline(api->fleet, &task->key.target) &&
+                     api_task_of(api, task).status == LEDGER_OPEN;
+    if (!is_absent || !item->absent_ms)
+        item->absent_ms = is_absent ? api->self->wall_ms : 0;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct api *api, struct answer *answer, const struct job *job, struct summaries_item *item)
 {
@@ -189,6 +201,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = summaries_of(api)->written;
+    note_absent_tasks(api, run, item);
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.status != LEDGER_OPEN && outcome.status <= written)

@@ -12,6 +12,7 @@
 #include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
@@ -115,7 +116,7 @@ static bool has_other_run(const struct schedule *schedule, const struct upstream
 
 // Records that this node's task has not been triggered, because an upstream task that it follows has not
 // succeeded. The run would otherwise wait for this node until its window closes. The record is provisional
-// (attempts_is_provisional), so the task still starts if a retry or backfill completes its join.
+// (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes its join.
 static void skip_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
                              const struct completions_view *view, size_t index)
 {
@@ -126,7 +127,8 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
         result->ended_ms <= window_start_ms(schedule, job))
         return;
     const struct upstream_key shared = upstream_key_of(of, result);
-    const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared) : result->occurrence.hash;
+    const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
+                                               : retried_task_origin(of, view, index)->occurrence.hash;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
     if (attempts_find(&job->attempts, &key) ||
         stored_joins_has_run(schedule->sources, job, of->index, &cause) ||
@@ -160,6 +162,7 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
                 skip_untriggered(schedule, job, &candidate, view, newest);
             continue;
         }
+        const bool is_join = candidate.trigger->all;
         const int64_t ended_ms = completions_last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         if (is_forgotten && !rate_scan_has_waited(scan, &key))
@@ -167,6 +170,8 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         // A result that ends after its key is complete adds nothing
         if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
             cause_ran_before_edit(job, &key) || stored_joins_has_run(schedule->sources, job, i, &key.cause))
+            continue;
+        if (!is_join && !attempts_find(&job->attempts, &key) && retried_task_has_triggered(job, i, item))
             continue;
         if (ended_ms <= window_start_ms(schedule, job))
             close_if_late(schedule, job, &key, item, ended_ms);

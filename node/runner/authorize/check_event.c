@@ -222,6 +222,25 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
+static bool is_own_task(const struct check *check, const struct proofs_result *result)
+{
+    return result && result->is_task && node_id_equal(&result->signer, &check->context->verified->self);
+}
+
+// Returns the unsuccessful task that the proof's first result repeats, or NULL. The start then has that
+// task's cause (core/triggers/sources/retried_task.h). Both must be tasks of this node, with the same job and
+// root.
+static const struct proofs_result *find_repeated_task(const struct check *check,
+                                                      const struct proofs_cause *proof)
+{
+    const struct proofs_result *retry = proof->results[0], *task = proof->results[1];
+    if (!is_own_task(check, retry) || !is_own_task(check, task) || strcmp(retry->job, task->job) != 0 ||
+        task->upstream.status == LEDGER_OK ||
+        !upstream_has_key(&retry->upstream, &(struct upstream_key){.root = task->upstream.root}))
+        return NULL;
+    return task;
+}
+
 // Checks that the upstream results satisfy the trigger and have the cause that the start names.
 static int verify_upstream_cause(struct check *check, const struct definition_trigger *trigger,
                                  const struct upstream_result *results, size_t count)
@@ -316,6 +335,9 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         results[i].job = proof->results[i]->job;
         ended_ms = MAX_OF(ended_ms, results[i].ended_ms);
     }
+    const struct proofs_result *repeated = proof && !trigger->all ? find_repeated_task(check, proof) : NULL;
+    if (repeated)
+        results[0].occurrence = repeated->upstream.occurrence;
     if (verify_upstream_cause(check, trigger, results, count))
         return CHECK_DENIED;
     for (size_t i = 0; i < count; i++) {

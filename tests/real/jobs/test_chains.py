@@ -211,6 +211,20 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         with open(seen) as tasks:
             self.assertEqual(tasks.read().split(), ["shards-1", "all-bert"])
 
+    def test_retry_completes_the_runs_of_jobs_on_every_node(self):
+        node, each = self.nodes[0], ("--spread", "all")
+        node.add("up", "--every", "30d", *each, "--shell", "test $KATYDID_NODE != bert -o $KATYDID_CAUSE = retry")
+        node.add("down", "--after", "up", *each, "--", "true")
+        node.add("both", "--after", "up", "--after", "down", *each, "--", "true")
+        node.add("last", "--after", "down", "--", "true")
+        for other in self.nodes:
+            fleet.wait_until(lambda: any(job["name"] == "last" for job in other.ask("jobs")), 20, "the job has arrived")
+        node.run("run", "up", "--wait", status=fleet.FAILED)
+        runs = lambda job: [run["outcome"] for run in node.ask("runs", job)]
+        fleet.wait_until(lambda: runs("down") == runs("both") == ["skipped"], 20, "the other nodes have finished")
+        self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
+        self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
+
     def test_retry_on_several_nodes_avoids_those_that_succeeded(self):
         node, seen = self.nodes[0], self.fleet.path("spread")
         names = sorted(other.name for other in self.nodes)

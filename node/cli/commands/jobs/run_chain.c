@@ -17,6 +17,7 @@
 enum {
     POLL_NS = 200 * 1000 * 1000,
     ROW_COUNT_MAX = 200,   // latest runs of a job that are searched for the expected one
+    RESUME_MS = 5000,      // time for a retry to reopen a run whose task was skipped
     STEP_COUNT_MAX = 1000, // ends a dependency cycle, which concurrent edits can create
 };
 
@@ -24,6 +25,11 @@ struct step { // a run that the chain has triggered
     const struct graph_job *job;
     struct ledger_occurrence occurrence;
     uint64_t deadline_ms; // monotonic time by which it must appear in the history
+    // After a retry, a per-node job completes its earlier run with this root, which has another cause.
+    // Otherwise zero.
+    struct ledger_root resumed;
+    uint64_t
+        resume_ms; // monotonic time until which `skipped` may be that run's outcome from before the retry
     bool has_ended;
 };
 
@@ -31,6 +37,7 @@ struct chain {
     struct client *client;
     struct graph graph;
     uint64_t within_ms;
+    bool is_retry;
     json_t *document;   // borrowed, or NULL
     struct step *steps; // owned
     size_t count, capacity;
@@ -79,18 +86,21 @@ static void report_run(struct chain *chain, const struct control_run *row)
     fflush(stdout);
 }
 
-// Finds the history row of an occurrence. The row is valid until the next request.
-static bool find_row(struct client *client, const struct ledger_occurrence *occurrence,
-                     struct control_run *ret_row)
+// Finds the history row of a step. The row is valid until the next request.
+static bool find_row(struct client *client, const struct step *step, struct control_run *ret_row)
 {
+    const struct ledger_occurrence *occurrence = &step->occurrence;
     struct control_reply reply;
     bool is_found = false;
     client_send(client, &(struct control_request){
                             .kind = CONTROL_RUNS, .job = occurrence->job, .limit = ROW_COUNT_MAX});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
+        const bool is_resumed = !ledger_root_is_zero(&step->resumed) &&
+                                row->root.time_ms == step->resumed.time_ms &&
+                                hash_equal(&row->root.cause, &step->resumed.cause);
         if (is_found || row->is_task || row->trigger != occurrence->trigger ||
-            !hash_equal(&row->cause, &occurrence->cause))
+            !(is_resumed || hash_equal(&row->cause, &occurrence->cause)))
             continue;
         is_found = true;
         *ret_row = *row;
@@ -112,8 +122,9 @@ static bool is_expected(const struct chain *chain, const struct ledger_occurrenc
 // Sets the cause of the join's run. Returns why the upstream run that was listed at `listed_ms` does not
 // start that run, or "".
 static struct print_text check_join(struct chain *chain, const struct upstream_runs_query *query,
-                                    int64_t listed_ms, struct ledger_occurrence *occurrence)
+                                    int64_t listed_ms, struct step *step)
 {
+    struct ledger_occurrence *occurrence = &step->occurrence;
     struct upstream_runs upstream;
     struct control_run row;
     upstream_runs_find(chain->client, query, &upstream);
@@ -123,10 +134,19 @@ static struct print_text check_join(struct chain *chain, const struct upstream_r
     for (size_t i = 0; i < upstream.count; i++)
         if (!upstream.items[i].fits)
             return print_format("not started: it waits for %s", name_short_job(upstream.items[i].job));
-    if (find_row(chain->client, occurrence, &row) && row.due_ms < listed_ms)
-        return print_format("not started: it has already run for this %s; `katydid run %s` repeats it",
-                            upstream.key.end_ms ? "window" : "chain", name_short_job(occurrence->job));
-    return (struct print_text){""};
+    if (!find_row(chain->client, step, &row) || row.due_ms >= listed_ms)
+        return (struct print_text){""};
+    if (query->definition->spread == DEFINITION_SPREAD_ALL &&
+        (row.status == LEDGER_OPEN || row.status == LEDGER_SKIPPED || row.ended_ms >= listed_ms)) {
+        step->resume_ms = clock_now_ms() + RESUME_MS; // a skipped task still starts
+        return (struct print_text){""};
+    }
+    const char *key = upstream.key.end_ms ? "window" : "chain", *name = name_short_job(occurrence->job);
+    if (row.status == LEDGER_MISSED)
+        return print_format("not started: its run for this %s was missed; `katydid retry %s` starts it", key,
+                            name);
+    return print_format("not started: it has already run for this %s; `katydid run %s` repeats it", key,
+                        name);
 }
 
 struct ended { // a run of the chain that has ended
@@ -155,8 +175,12 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
             *note = print_format("not started: %s did not succeed", name_short_job(ended->job->name));
         return;
     }
-    *note =
-        trigger->all ? check_join(chain, &query, ended->first_ms, &step.occurrence) : (struct print_text){""};
+    if (chain->is_retry && !trigger->all && definition->spread == DEFINITION_SPREAD_ALL &&
+        trigger->outcome == DEFINITION_OUTCOME_OK) {
+        step.resumed = ended->root;
+        step.resume_ms = clock_now_ms() + RESUME_MS;
+    }
+    *note = trigger->all ? check_join(chain, &query, ended->first_ms, &step) : (struct print_text){""};
     if (note->text[0] || is_expected(chain, &step.occurrence))
         return;
     if (job->is_paused || chain->count == STEP_COUNT_MAX) {
@@ -187,12 +211,16 @@ static bool poll_steps(struct chain *chain, int64_t first_ms)
         struct control_run row;
         if (step->has_ended)
             continue;
-        const bool is_found = find_row(chain->client, &step->occurrence, &row);
+        const bool is_found = find_row(chain->client, step, &row);
         const uint32_t status = chain->client->end.exit_status;
-        if (is_found && row.status != LEDGER_OPEN) {
+        if (is_found && row.status == LEDGER_SKIPPED && clock_now_ms() < step->resume_ms) {
+            is_waiting = true;
+        } else if (is_found && row.status != LEDGER_OPEN) {
+            struct ledger_occurrence occurrence = step->occurrence;
+            occurrence.cause = row.cause;
             step->has_ended = true;
             report_run(chain, &row);
-            expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&step->occurrence), row.root,
+            expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&occurrence), row.root,
                                                      row.status, first_ms});
         } else if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) ||
                    (!is_found && clock_now_ms() > step->deadline_ms)) {
@@ -213,7 +241,10 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
                      json_t *steps)
 {
     CLEANUP(chain_deinit)
-    struct chain chain = {.client = &session->client, .within_ms = within_ms, .document = steps};
+    struct chain chain = {.client = &session->client,
+                          .within_ms = within_ms,
+                          .is_retry = control_run_is_retry(first),
+                          .document = steps};
     struct ledger_occurrence occurrence = {.incarnation = session->view.signed_.definition.incarnation,
                                            .trigger = OCCURRENCE_RUN_REQUEST,
                                            .cause = first->cause};

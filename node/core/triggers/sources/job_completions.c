@@ -18,6 +18,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
@@ -533,7 +534,11 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     ret->count = upstream_choose(of, view->results, view->count, newest, ret->chosen);
     for (size_t i = 0; i < ret->count; i++)
         chosen[i] = view->results[ret->chosen[i]];
-    return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
+    if (!ret->count || !upstream_cause(of, chosen, ret->count, &ret->cause))
+        return false;
+    if (!of->trigger->all)
+        ret->cause = retried_task_origin(of, view, newest)->occurrence.hash;
+    return true;
 }
 
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
@@ -620,8 +625,11 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct completions_found found;
     bool is_found = find_upstreams(sources, job, key, &view, &found);
-    for (size_t i = 0; is_found && i < found.count; i++) {
-        const struct completions_item *item = view.items[found.chosen[i]];
+    // The result of a retry is followed by that of the repeated task, if the cause comes from there
+    const struct completions_item *repeated = is_found ? retried_task_find(&view, found.chosen[0]) : NULL;
+    const bool has_repeated = repeated && hash_equal(&repeated->result.occurrence.hash, &key->cause);
+    for (size_t i = 0; is_found && i < found.count + has_repeated; i++) {
+        const struct completions_item *item = i < found.count ? view.items[found.chosen[i]] : repeated;
         prove_signer(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,
