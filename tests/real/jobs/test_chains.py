@@ -220,7 +220,7 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         for other in self.nodes:
             fleet.wait_until(lambda: any(job["name"] == "last" for job in other.ask("jobs")), 20, "the job has arrived")
         node.run("run", "up", "--wait", status=fleet.FAILED)
-        runs = lambda job: [run["outcome"] for run in node.ask("runs", job)]
+        runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
         fleet.wait_until(lambda: runs("down") == runs("both") == ["skipped"], 20, "the other nodes have finished")
         self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
         self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
