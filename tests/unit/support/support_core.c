@@ -158,6 +158,7 @@ void support_core_deinit(struct support_core *core)
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
     retired_deinit(&core->ingest.retired);
+    held_deinit(&core->ingest.held);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     catch_up_deinit(&core->ledger.catch_up);
