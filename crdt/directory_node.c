@@ -47,7 +47,11 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
 
 int64_t directory_node_joined_ms(const struct directory_node *node)
 {
-    return node->admitted_ms;
+    int64_t joined_ms = 0;
+    for (const struct directory_record *record = node->records; record; record = record->next)
+        if (record->kind == ENVELOPE_ADMISSION && (!joined_ms || record->body.admission.at_ms < joined_ms))
+            joined_ms = record->body.admission.at_ms;
+    return joined_ms;
 }
 
 static const struct directory_record *find_admission(const struct directory_node *node)

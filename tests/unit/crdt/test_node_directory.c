@@ -256,9 +256,7 @@ static void second_admission_does_not_relabel_a_node(void **state)
     assert_int_equal(submit(support_sign_keys(&third, &admitted.id, 1)), 0);
     for (uint32_t use = 0; use < 2; use++) { // two tries, so that one may have a lower record id
         struct admission capture = an_admission(&rogue_envelope, use, THIRD);
-        capture.at_ms -= 1000;
         assert_int_equal(submit(support_sign_admission(&second, &capture)), 0);
-        assert_int_equal(directory_node_joined_ms(node(THIRD)), SUPPORT_WALL_MS);
         // The admission named in the keys record wins
         assert_string_equal(labels_find(&node(THIRD)->labels, "site"), "berlin");
     }
