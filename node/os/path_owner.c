@@ -25,7 +25,7 @@ struct walk {
     struct stat status; // of `done`
 };
 
-// Replaces the link at the end of `done` with its target. Returns 0 or -errno.
+// Resolves the symbolic link that ends the path walked so far (`walk->done`). Returns 0 or -errno.
 static int follow_link(struct walk *walk)
 {
     char target[PATH_MAX];

@@ -115,8 +115,8 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     int32_t exit_code;   // -1 if the command did not exit normally
     int32_t signal;      // signal that ended the command, or 0
     struct bytes values; // for downstream jobs (step_values.h); empty if the result covers several runs
-    // If the run did not succeed, the signed event or run request, or the member change, that caused it.
-    // The cause expires, but `katydid retry` needs it.
+    // A copy of the event, run request or membership change that triggered an unsuccessful run. The original
+    // expires, and `katydid retry` needs it to repeat the run.
     struct bytes cause_record;
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output

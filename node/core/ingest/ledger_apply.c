@@ -148,8 +148,8 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
 }
 
-// Returns the bit set of the job's `after` triggers. Only their evicted runs are noted, so that thousands of
-// other runs cannot make a later owner unsure whether an upstream result still waits.
+// Returns the bit set of the job's `after` triggers. Evictions from memory are recorded only for runs of
+// these triggers. Otherwise other runs would fill that record, and a waiting upstream result could be lost.
 static uint64_t dependency_triggers(const struct ingest *ingest, const struct job *job)
 {
     static_assert(LIMIT_TRIGGER_COUNT_MAX <= 64, "one bit per trigger");

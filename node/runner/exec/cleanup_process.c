@@ -21,7 +21,7 @@ struct report {
 };
 
 // Makes room for one more process, using mmap instead of malloc. Returns false if there is no memory.
-static bool make_room(struct descendants_list *list)
+static bool reserve_entry(struct descendants_list *list)
 {
     if (list->count < list->capacity)
         return true;
@@ -41,7 +41,7 @@ static void apply_report(struct descendants_list *stopped, const struct report *
     for (size_t i = stopped->count; i-- > 0;)
         if (stopped->items[i].pid == report->pid)
             stopped->items[i] = stopped->items[--stopped->count];
-    if (report->is_stopped && make_room(stopped))
+    if (report->is_stopped && reserve_entry(stopped))
         stopped->items[stopped->count++] =
             (struct descendants_process){.pid = report->pid, .start_ticks = report->start_ticks};
 }

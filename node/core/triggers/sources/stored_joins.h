@@ -69,7 +69,8 @@ void stored_joins_load(struct stored_joins *stored, struct bytes value); // the 
 void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key);
 void stored_joins_keep(struct stored_joins *stored, const struct stored_joins_key *key);   // if it is listed
 void stored_joins_remove(struct stored_joins *stored, const struct stored_joins_key *key); // if it is listed
-// On the owner, searches the disk for a run of each listed key of the join that is not in memory.
+// For each saved open window or chain of the join that is not in memory, queries the disk to learn whether
+// the join has already run for it. Only the job's owner does this.
 void stored_joins_check(struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 // Removes the keys that no join needs, and writes the list if it has changed, at most every 5 s.
 void stored_joins_write(struct trigger_sources *sources);
