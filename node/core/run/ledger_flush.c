@@ -11,6 +11,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/bytes.h"

@@ -12,7 +12,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"

@@ -11,7 +11,7 @@
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/manual_runs.h"
-#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/definition.h"

@@ -1,22 +1,10 @@
 #include "node/core/triggers/sources/job_completions.h"
 
-#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
-#include "crdt/node_directory.h"
-#include "crdt/table_job_merge.h"
-#include "gossip/gossip.h"
-#include "gossip/members.h"
-#include "node/calendar/calendar_trigger.h"
-#include "node/calendar/join_window.h"
-#include "node/calendar/trigger_error.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
-#include "node/core/membership/fleet_membership.h"
-#include "node/core/replication/replication.h"
-#include "node/core/state/outbox.h"
-#include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -25,7 +13,6 @@
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
-#include "proto/local/runner_frame.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -138,6 +125,14 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
         if (is_wanted(&store->downstreams[i], job, is_hook(sources, job), status))
             return true;
     return false;
+}
+
+bool completions_is_wanted(const struct trigger_sources *sources,
+                           const struct completions_downstream *downstream,
+                           const struct completions_item *item)
+{
+    return is_wanted(downstream, item->occurrence.job, is_hook(sources, item->occurrence.job),
+                     item->result.status);
 }
 
 static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
@@ -361,118 +356,6 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
         add_run(sources, &single, i);
 }
 
-// --- delivering results to downstream owners ---
-
-struct holders {
-    struct node_id *ids; // owned
-    size_t count, capacity;
-};
-
-static void add_holder(struct holders *holders, const struct node_id *id)
-{
-    if (!node_id_is_among(id, holders->ids, holders->count))
-        *APPEND(holders->ids, holders->count, holders->capacity) = *id;
-}
-
-// Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
-static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
-{
-    struct node_id replicas[REPLICATION_HOLDER_MAX];
-    const char *name = job->name;
-    size_t count = replication_find_holders(sources->ledger, &name, 1, replicas);
-    for (size_t i = 0; i < count; i++)
-        add_holder(holders, &replicas[i]);
-    for (const struct directory_node *node = NULL;
-         job->spec.is_per_node && (node = directory_next(&sources->self->directory, node));)
-        if (!node->is_revoked && fleet_is_counted(sources->fleet, &node->id) &&
-            jobs_runs_on(sources->jobs, job, &node->id) && !node_id_equal(&node->id, &sources->self->id))
-            add_holder(holders, &node->id);
-}
-
-// Lists the nodes that must receive the record because a job that depends on one of its items is theirs.
-static struct holders find_holders(struct trigger_sources *sources, const struct hash *record)
-{
-    const struct completions *store = &sources->completions;
-    struct holders holders = {0};
-    AUTO_FREE bool *is_added = base_alloc(store->downstream_count + 1, sizeof *is_added);
-    for (size_t k = 0; k < store->count; k++) {
-        const struct completions_item *item = store->items[k];
-        const char *of = item->occurrence.job;
-        for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
-            if (is_added[i] || !node_id_is_zero(&item->occurrence.target) ||
-                !is_wanted(&store->downstreams[i], of, is_hook(sources, of), item->result.status))
-                continue;
-            is_added[i] = true;
-            add_holders_of(sources, store->downstreams[i].job, &holders);
-        }
-    }
-    return holders;
-}
-
-// Returns a value that changes when one of the nodes is replaced or restarts.
-static uint64_t fingerprint_of(const struct trigger_sources *sources, const struct holders *holders)
-{
-    uint64_t sum = 0;
-    for (size_t i = 0; i < holders->count; i++) {
-        const struct members_node *member = gossip_find(sources->fleet->gossip, &holders->ids[i]);
-        sum += (bytes_load(holders->ids[i].b, 8) | 1) * (1 + (member ? member->generation : 0));
-    }
-    return sum;
-}
-
-void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
-{
-    const struct completions *store = &sources->completions;
-    struct holders holders = find_holders(sources, record);
-    uint64_t fingerprint = fingerprint_of(sources, &holders);
-    bool is_new = false;
-    for (size_t i = 0; holders.count && i < store->count; i++) {
-        if (!hash_equal(&store->items[i]->record, record))
-            continue;
-        is_new |= store->items[i]->offered != fingerprint;
-        store->items[i]->offered = fingerprint;
-    }
-    if (is_new)
-        replication_record_at(sources->ledger, record, envelope, holders.ids, holders.count);
-    free(holders.ids);
-}
-
-void completions_hand_over(struct trigger_sources *sources, const struct job *job,
-                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint)
-{
-    struct holders holders = {0};
-    uint64_t sum = 0;
-    add_holders_of(sources, job, &holders);
-    for (size_t i = 0; i < holders.count; i++)
-        sum += bytes_load(holders.ids[i].b, 8);
-    for (size_t i = 0; holders.count && sum != *fingerprint && i < count; i++)
-        replication_record_at(sources->ledger, &items[i]->record, buffer_view(&items[i]->envelope),
-                              holders.ids, holders.count);
-    *fingerprint = sum;
-    free(holders.ids);
-}
-
-void completions_offer_again(struct trigger_sources *sources, const struct job *job)
-{
-    const struct completions *store = &sources->completions;
-    size_t left[LEDGER_OK + 1] = {0};
-    completions_refresh(sources);
-    for (size_t pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < store->count; i++) {
-            const struct completions_item *item = store->items[i];
-            if (item->result.ended_ms <= sources->self->wall_ms - COMPLETIONS_WINDOW_MS ||
-                strcmp(item->occurrence.job, job->name) != 0)
-                continue;
-            // The first pass counts. The second offers the newest results of each outcome: as many as may
-            // start a run in an hour, and one more, which shows that the rate is exceeded.
-            if (pass == 0)
-                left[item->result.status]++;
-            else if (--left[item->result.status] <= store->rate_max)
-                completions_offer(sources, &item->record, buffer_view(&item->envelope));
-        }
-    }
-}
-
 // --- matching dependencies ---
 
 static bool is_named(const struct definition *definition, const char *downstream, const char *job,
@@ -485,9 +368,8 @@ static bool is_named(const struct definition *definition, const char *downstream
     return is_named;
 }
 
-// Collects the completions that the job's version `replaced` depends on, or its current one if that is NULL.
-static void collect(struct completions_view *view, const struct trigger_sources *sources,
-                    const struct job *job, const struct definition *replaced)
+void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
+                                    const struct job *job, const struct definition *replaced)
 {
     const struct completions *store = &sources->completions;
     const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
@@ -510,7 +392,7 @@ static void collect(struct completions_view *view, const struct trigger_sources 
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job)
 {
-    collect(view, sources, job, NULL);
+    completions_view_init_replaced(view, sources, job, NULL);
 }
 
 void completions_view_deinit(struct completions_view *view)
@@ -552,132 +434,4 @@ int64_t completions_last_end_ms(const struct completions_view *view, const struc
 bool completions_has_pending(const struct trigger_sources *sources)
 {
     return sources->completions.processed != sources->completions.serial;
-}
-
-// --- sending and describing the upstream results that triggered a run ---
-
-static bool find_cause(const struct upstream_trigger *of, const struct completions_view *view,
-                       const struct hash *wanted, struct completions_found *ret)
-{
-    struct upstream_key tried = {0};
-    for (size_t i = view->count; i-- > 0;) {
-        // Compare a join's key first, because choosing the results takes a pass over the view
-        if (of->trigger->all) {
-            if (!upstream_has_key(&view->results[i], &tried))
-                tried = upstream_key_of(of, &view->results[i]);
-            const struct hash cause = upstream_join_cause(of, &tried);
-            if (!hash_equal(&cause, wanted))
-                continue;
-        }
-        if (completions_find(of, view, i, ret) && hash_equal(&ret->cause, wanted)) {
-            ret->root = upstream_key_of(of, &view->results[ret->chosen[0]]).root;
-            return true;
-        }
-    }
-    return false;
-}
-
-// Finds the completions that triggered this occurrence, which may belong to a replaced schedule. The caller
-// must free `view`, even on failure.
-static bool find_upstreams(const struct trigger_sources *sources, const struct job *job,
-                           const struct attempts_key *key, struct completions_view *view,
-                           struct completions_found *ret)
-{
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, sources->jobs, job, key);
-    if (!trigger || trigger->kind != DEFINITION_AFTER)
-        return false;
-    if (run_version_is_of_schedule(job, key)) {
-        collect(view, sources, job, NULL);
-        const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
-        return find_cause(&of, view, &key->cause, ret);
-    }
-    struct trigger *window = NULL;
-    if (window_is_set(trigger)) {
-        const char *problem = NULL;
-        const struct zone *zone = zones_find(sources->self, version.definition->zone, &problem);
-        if (!zone || window_compile(version.definition, trigger, zone, &window, &(struct trigger_error){0}))
-            return false;
-    }
-    collect(view, sources, job, version.definition);
-    const struct upstream_trigger of = {job->name, trigger, key->trigger, window,
-                                        stamp_wall_ms(version.definition->since)};
-    const bool is_found = find_cause(&of, view, &key->cause, ret);
-    trigger_free(window);
-    return is_found;
-}
-
-// Sends the runner the records by which it decides whether the item's signer may run the upstream job.
-static void prove_signer(struct trigger_sources *sources, const struct completions_item *item)
-{
-    const struct table_job *upstream = jobs_row(sources->jobs, item->occurrence.job);
-    const struct table_record *current = upstream ? upstream->active : NULL;
-    if (!node_id_equal(&item->signer, &sources->self->id))
-        runner_feed_node(sources->self, &item->signer);
-    if (current)
-        runner_feed_record(sources->self, &current->id.hash);
-    if (!current || !hash_equal(&current->id.hash, &item->definition))
-        runner_feed_record(sources->self, &item->definition);
-}
-
-bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct completions_found found;
-    bool is_found = find_upstreams(sources, job, key, &view, &found);
-    // The result of a retry is followed by that of the repeated task, if the cause comes from there
-    const struct completions_item *repeated = is_found ? retried_task_find(&view, found.chosen[0]) : NULL;
-    const bool has_repeated = repeated && hash_equal(&repeated->result.occurrence.hash, &key->cause);
-    for (size_t i = 0; is_found && i < found.count + has_repeated; i++) {
-        const struct completions_item *item = i < found.count ? view.items[found.chosen[i]] : repeated;
-        prove_signer(sources, item);
-        const struct ledger_occurrence downstream = jobs_occurrence(job, key);
-        const struct frame frame = {.kind = FRAME_PROOF,
-                                    .record = occurrence_id_of_run(&downstream).hash,
-                                    .cause = key->cause,
-                                    .upstream_index = (uint8_t)i,
-                                    .index = (uint16_t)item->index,
-                                    .position = (uint16_t)item->position,
-                                    .data = buffer_view(&item->envelope)};
-        outbox_frame(&sources->self->outbox, &frame);
-    }
-    return is_found;
-}
-
-bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
-                      const struct node_id *to)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct completions_found found;
-    bool is_found = find_upstreams(sources, job, key, &view, &found);
-    for (size_t i = 0; to && is_found && i < found.count; i++) {
-        const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
-        (void)replication_send(sources->ledger, to, &envelope, 1);
-    }
-    return is_found;
-}
-
-void completions_root(const struct trigger_sources *sources, const struct job *job,
-                      const struct attempts_key *key, struct ledger_root *ret_root)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct completions_found found;
-    if (find_upstreams(sources, job, key, &view, &found))
-        *ret_root = found.root;
-}
-
-struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
-                                  const struct attempts_key *key)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct completions_found found;
-    struct reason reason = {0};
-    bool is_found = find_upstreams(sources, job, key, &view, &found);
-    for (size_t i = 0; is_found && i < found.count; i++) {
-        const struct upstream_result *result = &view.results[found.chosen[i]];
-        reason_append(&reason, reason_make(REASON_BY_UPSTREAM, result->job,
-                                           ledger_status_text(result->status), result->due_ms)
-                                   .packed);
-    }
-    return reason.packed[0] ? reason : reason_make(REASON_BY_SOME_UPSTREAM);
 }

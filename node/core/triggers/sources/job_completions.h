@@ -7,7 +7,7 @@
 //
 //   record --> completions_add --> dependency_trigger_scan (owner) --> schedule_fire --> started
 //                 |
-//                 +--> offered to the owners and replicas of downstream jobs until acknowledged
+//                 +--> offered to the owners and replicas of downstream jobs (completion_delivery.h)
 //
 // Each run is one completion, even if its result is part of a coalesced range. A run with several tasks
 // counts when its own result or its summary arrives (pending_summaries.h). The exception is a job on every
@@ -24,13 +24,11 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
-#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
 struct trigger_sources;
 struct event_row;
-struct attempts_key;
 
 enum {
     COMPLETIONS_COUNT_MAX = 4096,
@@ -97,18 +95,12 @@ void completions_deinit(struct completions *store);
 
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
-// Offers a result or skip record written by this node to the owners and replicas of the jobs that depend on
-// it. Does nothing if this node has already offered it to the same processes.
-void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
-// Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
-// takeover, in case the old owner died before delivering them.
-void completions_offer_again(struct trigger_sources *sources, const struct job *job);
-// Offers results to the owner and replicas of `job`, unless those are still the nodes that *fingerprint
-// stands for. Updates *fingerprint.
-void completions_hand_over(struct trigger_sources *sources, const struct job *job,
-                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
 // Returns true if some job waits for a run of `job` that ends with `status`.
 bool completions_is_awaited(struct trigger_sources *sources, const char *job, enum ledger_status status);
+// Returns true if the trigger waits for this result.
+bool completions_is_wanted(const struct trigger_sources *sources,
+                           const struct completions_downstream *downstream,
+                           const struct completions_item *item);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
 // Returns the wall time up to which completions will soon be evicted for lack of space, or 0.
@@ -120,6 +112,9 @@ void completions_refresh(struct trigger_sources *sources); // rebuilds the downs
 // Collects the completions that `job` depends on. The view is valid only until the next completions_add().
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
+// Does the same for the job's earlier version `replaced`, or for its current one if that is NULL.
+void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
+                                    const struct job *job, const struct definition *replaced);
 void completions_view_deinit(struct completions_view *view);
 // Describes a trigger of `job`. The result is valid until another job's definition is looked up.
 struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
@@ -130,20 +125,5 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
                       struct completions_found *ret);
 // Returns the wall time at which the last of the results that trigger the run ended.
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
-
-// Sends the runner the upstream results that triggered this occurrence, with the records needed to verify
-// them. Returns false if the results are unknown.
-bool completions_prove(struct trigger_sources *sources, const struct job *job,
-                       const struct attempts_key *key);
-// Sends the upstream results that triggered this occurrence to `to`, the other node that will execute it. If
-// `to` is NULL, only checks that the results are known.
-bool completions_send(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key,
-                      const struct node_id *to);
-// Writes the root that the occurrence inherits from its upstream results, unless they are unknown.
-void completions_root(const struct trigger_sources *sources, const struct job *job,
-                      const struct attempts_key *key, struct ledger_root *ret_root);
-// Returns a reason that lists the upstream results that triggered the occurrence.
-struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
-                                  const struct attempts_key *key);
 
 #endif

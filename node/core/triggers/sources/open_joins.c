@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/run_cause.h"

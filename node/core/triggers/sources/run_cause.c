@@ -10,9 +10,9 @@
 #include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/custom_events.h"
-#include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 

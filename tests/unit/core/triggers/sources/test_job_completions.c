@@ -1,5 +1,7 @@
 // test_job_completions.c - tests the set of upstream results that is kept for downstream jobs.
+#include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/upstream_proof.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 

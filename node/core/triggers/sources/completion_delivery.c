@@ -1,0 +1,125 @@
+#include "node/core/triggers/sources/completion_delivery.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/replication.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct holders {
+    struct node_id *ids; // owned
+    size_t count, capacity;
+};
+
+static void add_holder(struct holders *holders, const struct node_id *id)
+{
+    if (!node_id_is_among(id, holders->ids, holders->count))
+        *APPEND(holders->ids, holders->count, holders->capacity) = *id;
+}
+
+// Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
+static void add_holders_of(struct trigger_sources *sources, const struct job *job, struct holders *holders)
+{
+    struct node_id replicas[REPLICATION_HOLDER_MAX];
+    const char *name = job->name;
+    size_t count = replication_find_holders(sources->ledger, &name, 1, replicas);
+    for (size_t i = 0; i < count; i++)
+        add_holder(holders, &replicas[i]);
+    for (const struct directory_node *node = NULL;
+         job->spec.is_per_node && (node = directory_next(&sources->self->directory, node));)
+        if (!node->is_revoked && fleet_is_counted(sources->fleet, &node->id) &&
+            jobs_runs_on(sources->jobs, job, &node->id) && !node_id_equal(&node->id, &sources->self->id))
+            add_holder(holders, &node->id);
+}
+
+// Lists the nodes that must receive the record because a job that depends on one of its items is theirs.
+static struct holders find_holders(struct trigger_sources *sources, const struct hash *record)
+{
+    const struct completions *store = &sources->completions;
+    struct holders holders = {0};
+    AUTO_FREE bool *is_added = base_alloc(store->downstream_count + 1, sizeof *is_added);
+    for (size_t k = 0; k < store->count; k++) {
+        const struct completions_item *item = store->items[k];
+        for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
+            if (is_added[i] || !node_id_is_zero(&item->occurrence.target) ||
+                !completions_is_wanted(sources, &store->downstreams[i], item))
+                continue;
+            is_added[i] = true;
+            add_holders_of(sources, store->downstreams[i].job, &holders);
+        }
+    }
+    return holders;
+}
+
+// Returns a value that changes when one of the nodes is replaced or restarts.
+static uint64_t fingerprint_of(const struct trigger_sources *sources, const struct holders *holders)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct members_node *member = gossip_find(sources->fleet->gossip, &holders->ids[i]);
+        sum += (bytes_load(holders->ids[i].b, 8) | 1) * (1 + (member ? member->generation : 0));
+    }
+    return sum;
+}
+
+void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope)
+{
+    const struct completions *store = &sources->completions;
+    struct holders holders = find_holders(sources, record);
+    uint64_t fingerprint = fingerprint_of(sources, &holders);
+    bool is_new = false;
+    for (size_t i = 0; holders.count && i < store->count; i++) {
+        if (!hash_equal(&store->items[i]->record, record))
+            continue;
+        is_new |= store->items[i]->offered != fingerprint;
+        store->items[i]->offered = fingerprint;
+    }
+    if (is_new)
+        replication_record_at(sources->ledger, record, envelope, holders.ids, holders.count);
+    free(holders.ids);
+}
+
+void completions_hand_over(struct trigger_sources *sources, const struct job *job,
+                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint)
+{
+    struct holders holders = {0};
+    uint64_t sum = 0;
+    add_holders_of(sources, job, &holders);
+    for (size_t i = 0; i < holders.count; i++)
+        sum += bytes_load(holders.ids[i].b, 8);
+    for (size_t i = 0; holders.count && sum != *fingerprint && i < count; i++)
+        replication_record_at(sources->ledger, &items[i]->record, buffer_view(&items[i]->envelope),
+                              holders.ids, holders.count);
+    *fingerprint = sum;
+    free(holders.ids);
+}
+
+void completions_offer_again(struct trigger_sources *sources, const struct job *job)
+{
+    const struct completions *store = &sources->completions;
+    size_t left[LEDGER_OK + 1] = {0};
+    completions_refresh(sources);
+    for (size_t pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < store->count; i++) {
+            const struct completions_item *item = store->items[i];
+            if (item->result.ended_ms <= sources->self->wall_ms - COMPLETIONS_WINDOW_MS ||
+                strcmp(item->occurrence.job, job->name) != 0)
+                continue;
+            // The first pass counts. The second offers the newest results of each outcome: as many as may
+            // start a run in an hour, and one more, which shows that the rate is exceeded.
+            if (pass == 0)
+                left[item->result.status]++;
+            else if (--left[item->result.status] <= store->rate_max)
+                completions_offer(sources, &item->record, buffer_view(&item->envelope));
+        }
+    }
+}

@@ -1,0 +1,26 @@
+// completion_delivery.h - sends upstream results to the nodes that start the downstream runs.
+//
+// Those are the owner and replicas of each downstream job and, for a job on every node, all nodes that run
+// it. The replication module repeats an offer until it is acknowledged.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_COMPLETION_DELIVERY_H
+#define NODE_CORE_TRIGGERS_SOURCES_COMPLETION_DELIVERY_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+struct completions_item;
+struct job;
+struct trigger_sources;
+
+// Offers a result or skip record written by this node to the owners and replicas of the jobs that depend on
+// it. Does nothing if this node has already offered it to the same processes.
+void completions_offer(struct trigger_sources *sources, const struct hash *record, struct bytes envelope);
+// Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
+// takeover, in case the old owner died before delivering them.
+void completions_offer_again(struct trigger_sources *sources, const struct job *job);
+// Offers results to the owner and replicas of `job`, unless those are still the nodes that *fingerprint
+// stands for. Updates *fingerprint.
+void completions_hand_over(struct trigger_sources *sources, const struct job *job,
+                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
+
+#endif
