@@ -371,10 +371,8 @@ static bool lacks_proof(const struct sim_runner *runner, const struct frame_star
     if (!runner->node->sim->witness || start->trigger == FRAME_TRIGGER_MANUAL ||
         definition->triggers[start->trigger].kind != DEFINITION_AFTER)
         return false;
-    const struct definition_trigger *trigger = &definition->triggers[start->trigger];
-    for (size_t i = 0; i < SIM_RUNNER_PROOFS_MAX; i++) // proofs arrive in the order of the upstream jobs
-        if (hash_equal(&runner->proofs[i].cause, &start->cause_record) &&
-            (!trigger->all || runner->proofs[i].upstream_index + 1U == trigger->job_count))
+    for (size_t i = 0; i < SIM_RUNNER_PROOFS_MAX; i++) // position 0 of a proof arrives last
+        if (hash_equal(&runner->proofs[i].cause, &start->cause_record) && !runner->proofs[i].upstream_index)
             return false;
     return true;
 }

@@ -90,7 +90,8 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     // The result of a retry is followed by that of the repeated task, if the cause comes from there
     const struct completions_item *repeated = is_found ? retried_task_find(&view, found.chosen[0]) : NULL;
     const bool has_repeated = repeated && hash_equal(&repeated->result.occurrence.hash, &key->cause);
-    for (size_t i = 0; is_found && i < found.count + has_repeated; i++) {
+    // Position 0 is sent last, because the runner may judge the start as soon as it has that one.
+    for (size_t i = is_found ? found.count + has_repeated : 0; i-- > 0;) {
         const struct completions_item *item = i < found.count ? view.items[found.chosen[i]] : repeated;
         prove_signer(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);

@@ -192,6 +192,34 @@ static void results_behind_an_occurrence_are_sent_as_proof(void **state)
     assert_string_equal(text.text, "after another job");
 }
 
+// The runner may read the frames one by one, and judges a waiting start as soon as it has position 0.
+static void first_position_of_a_proof_is_sent_last(void **state)
+{
+    (void)state;
+    const char *const upstream[] = {"main/build", "main/test"};
+    const struct definition_trigger trigger = {.kind = DEFINITION_AFTER,
+                                               .jobs = upstream,
+                                               .job_count = 2,
+                                               .all = true,
+                                               .outcome = DEFINITION_OUTCOME_OK};
+    struct definition definition = support_definition("ship");
+    definition.triggers = &trigger;
+    (void)add_job("build");
+    (void)add_job("test");
+    struct job *ship = support_core_job(core, &definition);
+    ship->spec.has_dependencies = true;
+    core->sources.completions.is_stale = true;
+    support_core_advance(core, MINUTE_MS);
+    add_result("main/build", 1, 1, LEDGER_OK);
+    add_result("main/test", 1, 1, LEDGER_OK);
+    core->sources.completions.items[1]->result.root = core->sources.completions.items[0]->result.root;
+    const struct attempts_key key = occurrence_after(ship, 1);
+    support_core_drain(core);
+    assert_true(completions_prove(&core->sources, ship, &key));
+    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->upstream_index, 1);
+    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->upstream_index, 0);
+}
+
 static void downstream_replicas_get_the_result(void **state)
 {
     (void)state;
@@ -220,6 +248,7 @@ int main(void)
         SUPPORT_CORE_TEST(only_results_that_a_join_needs_are_kept_past_a_day),
         SUPPORT_CORE_TEST(upstream_failure_is_logged_for_downstream_job),
         SUPPORT_CORE_TEST(results_behind_an_occurrence_are_sent_as_proof),
+        SUPPORT_CORE_TEST(first_position_of_a_proof_is_sent_last),
         SUPPORT_CORE_TEST(downstream_replicas_get_the_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
