@@ -45,6 +45,12 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
     return false;
 }
 
+bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name)
+{
+    return labels_cover(&node->labels, where) &&
+           (!name[0] || (!node->has_lost_name && strcmp(name, node->name) == 0));
+}
+
 int64_t directory_node_joined_ms(const struct directory_node *node)
 {
     int64_t joined_ms = 0;

@@ -42,6 +42,9 @@ const struct directory_record *directory_node_find_record(const struct directory
 // Returns true if `admission`, a record with which `node` let another node join, stays valid although `node`
 // was expelled. That is the case if the expulsion record lists it.
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
+// Returns true if the node has all labels of `where` and, unless `name` is empty, holds that name. A node
+// that has lost its name to another node does not hold it.
+bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
 // Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if

@@ -24,8 +24,6 @@
 #include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
-#include <string.h>
-
 // --- matching events to a trigger ---
 
 static bool is_from(const struct self *self, const struct definition_trigger *trigger,
@@ -35,8 +33,7 @@ static bool is_from(const struct self *self, const struct definition_trigger *tr
         return trigger->from != DEFINITION_FROM_NODES;
     const struct directory_node *node = directory_find(&self->directory, &item->signer);
     return trigger->from != DEFINITION_FROM_OPERATORS && node &&
-           labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || (!node->has_lost_name && strcmp(trigger->node, node->name) == 0));
+           directory_node_matches(node, &trigger->where, trigger->node);
 }
 
 bool event_trigger_matches(const struct self *self, const struct definition_trigger *trigger,

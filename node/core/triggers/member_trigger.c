@@ -16,8 +16,6 @@
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 
-#include <string.h>
-
 enum { LAST_MS = 5000 }; // a change that still waits for the rate limit this close to its expiry is given up
 
 bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
@@ -25,8 +23,7 @@ bool triggers_matches_member(const struct self *self, const struct definition_tr
 {
     const struct directory_node *node = directory_find(&self->directory, &change->member.node);
     return node && (trigger->changes & change->member.change) &&
-           labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || (!node->has_lost_name && strcmp(trigger->node, node->name) == 0));
+           directory_node_matches(node, &trigger->where, trigger->node);
 }
 
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,

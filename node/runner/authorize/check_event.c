@@ -95,12 +95,6 @@ static int verify_interval(struct check *check, const struct definition_trigger 
     return 0;
 }
 
-static bool matches_node(const struct definition_trigger *trigger, const struct directory_node *node)
-{
-    return labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
-}
-
 static int verify_node(struct check *check, const struct definition_trigger *trigger)
 {
     const struct directory_node *node = verified_node(check->context->verified, &check->event->signer);
@@ -112,7 +106,7 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
         return check_need(check, &check->event->id);
     if (node->is_revoked)
         return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
-    if (!matches_node(trigger, node))
+    if (!directory_node_matches(node, &trigger->where, trigger->node))
         return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
     return 0;
 }
@@ -183,7 +177,7 @@ static int verify_member(struct check *check, const struct definition_trigger *t
         return check_deny(check, REASON_MEMBER_EVENT_OTHER_KIND);
     if (!node)
         return check_deny(check, REASON_MEMBER_UNVERIFIED);
-    if (!matches_node(trigger, node))
+    if (!directory_node_matches(node, &trigger->where, trigger->node))
         return check_deny(check, REASON_MEMBER_EVENT_OTHER_NODE, node->name);
     check->member = node;
     check->starts_per_hour = starts_per_hour(check, trigger);

@@ -119,12 +119,6 @@ static void add_due(struct repeat *repeat, int64_t due_ms)
 
 // ---- what the old run was given ----
 
-static bool matches_node(const struct definition_trigger *trigger, const struct directory_node *node)
-{
-    return labels_cover(&node->labels, &trigger->where) &&
-           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
-}
-
 // Returns true if the event may start the job. Any node can sign an event, and the agent chooses which one we
 // see, so without this check the operator's signature would pass on data that the runner refuses.
 static bool accepts_event(const struct session *session, const struct event_record *event,
@@ -148,7 +142,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind == DEFINITION_EVENT && name_glob(trigger->name, name) &&
             trigger->from != (node ? DEFINITION_FROM_OPERATORS : DEFINITION_FROM_NODES) &&
-            (!node || matches_node(trigger, node)))
+            (!node || directory_node_matches(node, &trigger->where, trigger->node)))
             return true;
     }
     return false;
@@ -197,7 +191,7 @@ static int copy_member(struct repeat *repeat, const struct frame_member *change)
     for (size_t i = 0; node && kind[0] && i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind != DEFINITION_MEMBER || !(trigger->changes & change->change) ||
-            !matches_node(trigger, node))
+            !directory_node_matches(node, &trigger->where, trigger->node))
             continue;
         add_due(repeat, repeat->run->due_ms);
         add_context(repeat, "KATYDID_MEMBER", node->name);
@@ -352,9 +346,11 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
             "the member change of that run of %s is not stored; `katydid why %s` shows it, and "
             "`katydid run %s` runs the job without KATYDID_MEMBER",
             job, job, job);
-    return print_failure("what triggered that run of %s is not stored, or the trigger has been edited; "
-                         "`katydid run %s` starts a new chain, and `touch` hands over a watched file again",
-                         job, job);
+    return print_failure(
+        "what triggered that run of %s is not stored, or the trigger has been edited; "
+        "`katydid run %s` starts a new chain%s",
+        job, job,
+        trigger && trigger->kind == DEFINITION_FILE ? ", and `touch` hands over a watched file again" : "");
 }
 
 static int copy_cause(struct repeat *repeat)
