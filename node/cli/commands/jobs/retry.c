@@ -346,11 +346,12 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
             "the member change of that run of %s is not stored; `katydid why %s` shows it, and "
             "`katydid run %s` runs the job without KATYDID_MEMBER",
             job, job, job);
-    return print_failure(
-        "what triggered that run of %s is not stored, or the trigger has been edited; "
-        "`katydid run %s` starts a new chain%s",
-        job, job,
-        trigger && trigger->kind == DEFINITION_FILE ? ", and `touch` hands over a watched file again" : "");
+    return print_failure("what triggered that run of %s is not stored, or the trigger has been edited; "
+                         "`katydid run %s` starts a new chain%s",
+                         job, job,
+                         due_count_kind(&repeat->session.view.signed_.definition, DEFINITION_FILE)
+                             ? ", and `touch` hands over a watched file again"
+                             : "");
 }
 
 static int copy_cause(struct repeat *repeat)
