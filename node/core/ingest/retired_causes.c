@@ -44,21 +44,27 @@ static bool is_in_schedule(const struct retired_item *item, int64_t at_ms)
     return at_ms > item->since_ms && at_ms <= item->until_ms;
 }
 
-static bool is_in_memory(const struct collection *of, const struct attempts_key *key)
+static bool is_in_memory(const struct ingest *ingest, const struct retired_item *item,
+                         const struct attempts_key *key)
 {
-    const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
-    return job && job->incarnation == of->item->incarnation && attempts_find(&job->attempts, key);
+    const struct job *job = jobs_find(ingest->jobs, item->job);
+    return job && job->incarnation == item->incarnation && attempts_find(&job->attempts, key);
+}
+
+void retired_causes_add(struct ingest *ingest, struct retired_item *item, struct retired_cause cause)
+{
+    struct retired_causes *causes = &item->causes;
+    size_t at;
+    cause.forget_ms = MAX_OF(cause.forget_ms, ingest->self->wall_ms) + KEEP_MS;
+    if (!sorted_find(SORTED(causes->items, causes->count, compare_with_key), &cause.key, &at))
+        *SORTED_INSERT(causes->items, causes->count, causes->capacity, at) = cause;
+    causes->items[at].is_settled |= is_in_memory(ingest, item, &cause.key);
 }
 
 static void add_cause(const struct collection *of, const struct hash *id, struct retired_cause cause)
 {
-    struct retired_causes *causes = &of->item->causes;
-    size_t at;
     cause.key = cause_key(of->ingest->sources, of->former, of->index, id);
-    cause.forget_ms = MAX_OF(cause.forget_ms, of->ingest->self->wall_ms) + KEEP_MS;
-    if (!sorted_find(SORTED(causes->items, causes->count, compare_with_key), &cause.key, &at))
-        *SORTED_INSERT(causes->items, causes->count, causes->capacity, at) = cause;
-    causes->items[at].is_settled |= is_in_memory(of, &cause.key);
+    retired_causes_add(of->ingest, of->item, cause);
 }
 
 // Returns true if the event came after the edit, which may have been within the same millisecond.
@@ -84,7 +90,7 @@ static void collect_events(const struct collection *of)
             cause_key(of->ingest->sources, of->former, of->index, &event->id.hash);
         events[count] = event;
         items[count++] = (struct event_throttle_item){.at_ms = stamp_wall_ms(event->stamp),
-                                                      .is_started = is_in_memory(of, &key)};
+                                                      .is_started = is_in_memory(of->ingest, of->item, &key)};
     }
     const struct event_throttle_rules rules = {of->trigger->quiet_ms, of->trigger->throttle_ms, INT64_MIN,
                                                SIZE_MAX};
@@ -133,24 +139,26 @@ static void collect_upstream(const struct collection *of, const struct zone *zon
     trigger_free(window);
 }
 
-// Returns true if the job's present schedule has the same join, which takes over the open keys.
-static bool is_join_continued(const struct collection *of, uint64_t id)
+bool retired_causes_is_join_continued(const struct ingest *ingest, const struct job *former, uint16_t trigger)
 {
-    const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
-    return job && job->row && of->index < job->trigger_count &&
-           stored_joins_id(of->ingest->sources, job, of->index) == id;
+    const struct job *job = jobs_find(ingest->jobs, former->name);
+    return job && job->row && trigger < job->trigger_count &&
+           stored_joins_id(ingest->sources, job, trigger) ==
+               stored_joins_id(ingest->sources, former, trigger);
 }
 
 static void collect_open_keys(const struct collection *of)
 {
     const struct stored_joins *stored = &of->ingest->sources->stored_joins;
     const uint64_t id = stored_joins_id(of->ingest->sources, of->former, of->index);
-    const size_t count = is_join_continued(of, id) ? 0 : stored->count;
+    const size_t count =
+        retired_causes_is_join_continued(of->ingest, of->former, of->index) ? 0 : stored->count;
     for (size_t i = 0; i < count; i++) {
         const struct stored_joins_key *key = &stored->keys[i];
         if (key->join == id && key->schedule_version == of->item->schedule_version)
             add_cause(of, &key->cause,
-                      (struct retired_cause){.root = key->root, .at_ms = of->item->until_ms});
+                      (struct retired_cause){
+                          .root = key->root, .at_ms = of->item->until_ms, .opened_ms = of->item->until_ms});
     }
 }
 
@@ -230,22 +238,31 @@ void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *i
     }
 }
 
-// Returns the wall time before which the job's records may have been deleted.
-static int64_t kept_since_ms(const struct ingest *ingest, const struct retired_item *item,
-                             const struct history *history)
+int64_t retired_causes_known_since_ms(const struct ingest *ingest, const char *job,
+                                      const struct history *history, size_t limit)
 {
-    const struct jobs_retention retention = jobs_retention(ingest->jobs, item->job);
+    const struct jobs_retention retention = jobs_retention(ingest->jobs, job);
     int64_t oldest_ms = INT64_MAX;
-    if (!retention.keep_runs || history->count < retention.keep_runs)
+    if ((!retention.keep_runs || history->count < retention.keep_runs) && (!limit || history->count < limit))
         return retention.since_ms;
     for (size_t i = 0; i < history->count; i++)
         oldest_ms = MIN_OF(oldest_ms, history_time_ms(&history->items[i]));
     return MAX_OF(retention.since_ms, oldest_ms);
 }
 
+// Returns the wall time since which the cause may have a record.
+static int64_t first_ms_of(const struct retired_cause *cause)
+{
+    return cause->opened_ms ? cause->opened_ms : cause->at_ms;
+}
+
 // Returns true if the row is the cause's run on any node, or a skip record with a count that covers its time.
 static bool is_about(const struct history_item *row, const struct retired_cause *cause)
 {
+    if (cause->opened_ms) // a join's key outlasts schedules, and no count includes it while it is open
+        return row->key.trigger == cause->key.trigger && hash_equal(&row->key.cause, &cause->key.cause) &&
+               (row->run_count || !attempts_is_provisional(row->reason) ||
+                row->key.schedule_version == cause->key.schedule_version);
     return row->key.schedule_version == cause->key.schedule_version &&
            row->key.trigger == cause->key.trigger &&
            (hash_is_zero(&row->key.cause)
@@ -256,7 +273,7 @@ static bool is_about(const struct history_item *row, const struct retired_cause 
 void retired_causes_match(struct ingest *ingest, struct retired_item *item, const struct history *history,
                           bool is_complete)
 {
-    const int64_t since_ms = kept_since_ms(ingest, item, history);
+    const int64_t since_ms = retired_causes_known_since_ms(ingest, item->job, history, 0);
     for (size_t i = 0; i < item->causes.count; i++) {
         struct retired_cause *cause = &item->causes.items[i];
         bool is_seen = false;
@@ -268,7 +285,8 @@ void retired_causes_match(struct ingest *ingest, struct retired_item *item, cons
             cause->is_settled = !item->is_per_node || node_id_equal(&row->key.target, &cause->key.target);
         }
         // If the schedule's end is unknown, only another node's task shows that it was still in force
-        cause->is_settled |= cause->at_ms < since_ms || (is_complete && item->is_end_unknown && !is_seen);
+        cause->is_settled |=
+            first_ms_of(cause) < since_ms || (is_complete && item->is_end_unknown && !is_seen);
     }
 }
 
@@ -277,6 +295,6 @@ int64_t retired_causes_first_ms(const struct retired_causes *causes)
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; i < causes->count; i++)
         if (!causes->items[i].is_settled)
-            first_ms = MIN_OF(first_ms, causes->items[i].at_ms);
+            first_ms = MIN_OF(first_ms, first_ms_of(&causes->items[i]));
     return first_ms;
 }

@@ -20,6 +20,7 @@ struct retired_cause {
     struct attempts_key key;
     struct ledger_root root;
     int64_t at_ms;     // wall time at which the cause arose
+    int64_t opened_ms; // for an open key of a join: wall time since which it may have a record; otherwise 0
     int64_t forget_ms; // wall time at which it is removed from the list
     bool is_throttled; // the trigger's throttle would have dropped it
     bool is_settled;   // it has a record, or needs none
@@ -34,6 +35,16 @@ struct retired_causes {
 // stand-in for the job under the retired definition.
 void retired_causes_collect(struct ingest *ingest, struct retired_item *item, const struct job *former,
                             const struct zone *zone);
+// Adds one cause, unless its key is listed already.
+void retired_causes_add(struct ingest *ingest, struct retired_item *item, struct retired_cause cause);
+// Returns true if the job's present schedule has the same join as this trigger, and so takes over its open
+// keys.
+bool retired_causes_is_join_continued(const struct ingest *ingest, const struct job *former,
+                                      uint16_t trigger);
+// Returns the wall time before which `history`, the answer to a query for at most `limit` runs of `job`, may
+// lack records because of that limit or because they were deleted. A `limit` of 0 means none.
+int64_t retired_causes_known_since_ms(const struct ingest *ingest, const char *job,
+                                      const struct history *history, size_t limit);
 // Adds the upstream results for which other nodes ran their task of a per-node job, according to `history`. A
 // node that was offline until after the edit is no longer sent those results.
 void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,

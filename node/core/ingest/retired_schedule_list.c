@@ -28,8 +28,10 @@
 
 void retired_deinit(struct retired_schedules *retired)
 {
-    for (size_t i = 0; i < retired->count; i++)
+    for (size_t i = 0; i < retired->count; i++) {
         free(retired->items[i].causes.items);
+        free(retired->items[i].joins.keys);
+    }
     free(retired->items);
     *retired = (struct retired_schedules){0};
 }
@@ -60,6 +62,7 @@ struct retired_item *retired_find(struct retired_schedules *retired, const char 
 void retired_remove(struct retired_schedules *retired, struct retired_item *item)
 {
     free(item->causes.items);
+    free(item->joins.keys);
     SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
 }
 

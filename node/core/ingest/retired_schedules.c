@@ -135,7 +135,8 @@ static void finish(struct ingest *ingest, const struct item_view *view)
     struct retired_item *item = view->item;
     item->is_idle = true;
     item->check_ms = ingest->self->now_ms + RETIRED_IDLE_MS;
-    if (!has_causes(item) && ingest->self->wall_ms >= retired_causes_until_ms(item, &view->job))
+    if (!has_causes(item) && !retired_joins_next(ingest, item, &view->job) &&
+        ingest->self->wall_ms >= retired_causes_until_ms(item, &view->job))
         retired_remove(&ingest->retired, item);
 }
 
@@ -181,7 +182,24 @@ static void start_query(struct ingest *ingest, const struct retired_item *item)
         .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->incarnation != RETIRED_UNKNOWN};
     ingest->retired.queried = *item;
     ingest->retired.client = UINT64_MAX;
+    ingest->retired.is_for_join = false;
     send_query(ingest, answer_new(ingest->answers, ingest->retired.client, &request), item);
+}
+
+// Queries all nodes for the latest runs of one upstream job of a retired join.
+static void start_join_query(struct ingest *ingest, const struct retired_item *item, const char *upstream)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = upstream, .run = "", .limit = RETIRED_JOINS_RUN_COUNT};
+    ingest->retired.queried = *item;
+    ingest->retired.client = UINT64_MAX;
+    ingest->retired.is_for_join = true;
+    struct answer *answer = answer_new(ingest->answers, ingest->retired.client, &request);
+    peer_query_fleet(ingest, answer,
+                     &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
+                                            .job = answer->job,
+                                            .until_ms = item->until_ms,
+                                            .limit = RETIRED_JOINS_RUN_COUNT});
 }
 
 static void check_item(struct ingest *ingest, struct retired_item *item)
@@ -196,12 +214,15 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
     int outcome = view_init(&view, ingest, item);
     if (!outcome)
         retired_causes_collect(ingest, item, &view.job, view.zone);
+    const char *upstream = outcome ? NULL : retired_joins_next(ingest, item, &view.job);
     const bool has_work =
         !outcome && (has_causes(item) || item->was_missed || !(item->is_idle || is_done(&view)));
     if (outcome == VIEW_OBSOLETE)
         retired_remove(&ingest->retired, item);
     else if (ingest->self->now_ms < item->added_ms + RETIRED_FIRST_MS)
         item->check_ms = item->added_ms + RETIRED_FIRST_MS;
+    else if (upstream && fleet_is_settled(ingest->fleet) && is_responsible(ingest, &view))
+        start_join_query(ingest, item, upstream);
     else if (has_work && is_responsible(ingest, &view))
         start_query(ingest, item);
     else if (!outcome && (item->is_idle || is_done(&view)))
@@ -571,6 +592,11 @@ void retired_on_reply(struct ingest *ingest, struct answer *answer)
     if (item && item->incarnation == RETIRED_UNKNOWN) {
         close_unknown(ingest, answer);
         retired_remove(&ingest->retired, item);
+    } else if (item && ingest->retired.is_for_join) {
+        history_sort(&answer->history);
+        if (view_init(&view, ingest, item) == 0 && retired_joins_next(ingest, item, &view.job))
+            retired_joins_add(ingest, item, &view.job, view.zone, &answer->history);
+        item->check_ms = ingest->self->now_ms;
     } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);

@@ -16,13 +16,14 @@
 // backup, so it asks its peers once whether it left any claims without an outcome under a schedule that it
 // does not know.
 //
-// Triggers without due times are covered by retired_causes.h.
+// Triggers without due times are covered by retired_causes.h and retired_joins.h.
 //
 // No run of a retired schedule is ever started; the runner would refuse it.
 #ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 #define NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 
 #include "node/core/ingest/retired_causes.h"
+#include "node/core/ingest/retired_joins.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
@@ -66,6 +67,7 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool was_missed; // this node learned of the edit late, and has yet to look at the other nodes' tasks
     bool is_idle;    // all work is done, and the item stays only because causes may arrive late
     struct retired_causes causes;
+    struct retired_joins joins;
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];
     // Per trigger: true once a cursor record has shown that all due times up to the schedule's end were
@@ -81,6 +83,7 @@ struct retired_schedules {
     struct retired_item queried; // the item being queried; only its key is used
     // Client id under which this module's history query runs, or 0 if no query is in progress
     uint64_t client;
+    bool is_for_join; // the query in progress is for an upstream job (retired_joins.h)
 };
 
 void retired_deinit(struct retired_schedules *retired);

@@ -212,8 +212,10 @@ void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint
                                          ? reason_make(REASON_JOIN_FORGOTTEN, awaited)
                                          : reason_make(REASON_JOIN_GIVEN_UP, awaited, JOINS_OPEN_MAX);
         const struct attempts_key key = cause_key(schedule->sources, job, trigger, &excess[i].cause);
-        const struct ledger_skip skip = {
-            .count = 1, .status = LEDGER_MISSED, .reason = reason.packed, .root = excess[i].root};
+        const struct ledger_skip skip = {.count = 1,
+                                         .status = excess[i].is_expected ? LEDGER_MISSED : LEDGER_SKIPPED,
+                                         .reason = reason.packed,
+                                         .root = excess[i].root};
         schedule_write_skip(schedule, job, &key, 0, &skip);
     }
 }

@@ -8,11 +8,15 @@
 #include "proto/base/ids.h"
 
 struct definition_trigger;
+struct job;
 struct jobs;
 
-// Returns true if, on `node`, the trigger follows a file change or a boot of the same node, directly or
-// through other jobs on every node. Looks up at most 8 definitions.
-bool local_cause_is_followed(const struct jobs *jobs, const struct definition_trigger *trigger,
-                             const struct node_id *node);
+// If, on `node`, the trigger follows a file change or a boot of the same node, directly or through other jobs
+// on every node, returns the job that has the file or boot trigger. Otherwise returns NULL. Looks up at most
+// 8 definitions.
+const struct job *local_cause_find_origin(const struct jobs *jobs, const struct definition_trigger *trigger,
+                                          const struct node_id *node);
+// Returns true if `origin` has a task for this cause on `node`, among the occurrences in memory.
+bool local_cause_has_task(const struct job *origin, const struct hash *cause, const struct node_id *node);
 
 #endif

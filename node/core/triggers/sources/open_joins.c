@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/open_joins.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
@@ -17,9 +18,7 @@
 enum {
     UPDATE_MS = 10 * 1000,
     BURST_MS = 3600 * 1000, // JOINS_BURST_MAX applies to keys up to this age
-    // A key is written to disk once it has been open this long. A restarted node cannot tell whether an
-    // unwritten key is open, so an edit would leave no record of that key.
-    SAVE_MS = 2000,
+    SAVE_MS = 2000,         // a key is written to disk once it has been open this long
 };
 
 static_assert(STORED_JOINS_KEY_MAX >= 2 * JOINS_BURST_MAX, "the owner needs time to give up the excess");
@@ -39,13 +38,11 @@ struct group { // the first fitting result of each upstream job for one key
     uint32_t ended; // bit set of the upstream jobs that have a result with any outcome
     bool is_open;
     bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
-    // A window that is known to be open but expects no result, as after a manual run. It is never given up
-    // with a record, but an edit that ends the join records it.
-    bool is_unawaited;
     bool is_excess;
     bool is_foreign; // the root may be a file change or a boot on another node, which leaves this one no task
                      // to wait for
-    bool is_inherited; // the key was opened before the job had its present schedule, and was tracked then
+    bool
+        is_inherited; // the key was opened before the job had its present schedule, and is listed as expected
 };
 
 // Orders the newest key first, and the results of one key by their end.
@@ -139,12 +136,10 @@ static bool is_manual(const struct group *group)
     return true;
 }
 
-// Returns the bit set of the join's upstream jobs that follow this node's own file changes or boots.
-static uint32_t find_local_upstreams(const struct trigger_sources *sources, const struct job *job,
-                                     uint16_t trigger)
+// For each upstream job that follows this node's own file changes or boots, writes the job that they trigger.
+static void find_local_origins(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
+                               const struct job *ret_origins[LIMIT_UPSTREAM_COUNT_MAX])
 {
-    static_assert(LIMIT_UPSTREAM_COUNT_MAX <= 32, "one bit per upstream job");
-    uint32_t local = 0;
     for (size_t i = 0; job->spec.is_per_node; i++) {
         // The lookup is repeated so that the searches cannot evict the definition from the cache
         const struct upstream_trigger of = completions_trigger(sources, job, trigger);
@@ -152,33 +147,81 @@ static uint32_t find_local_upstreams(const struct trigger_sources *sources, cons
             break;
         const struct definition_trigger single = {
             .kind = DEFINITION_AFTER, .jobs = &of.trigger->jobs[i], .job_count = 1};
-        local |= (uint32_t)local_cause_is_followed(sources->jobs, &single, &sources->self->id) << i;
+        ret_origins[i] = local_cause_find_origin(sources->jobs, &single, &sources->self->id);
     }
-    return local;
+}
+
+// Returns true if the chain may have begun with a file change or a boot, and nothing shows that it did so on
+// this node: neither the task that began it, nor a result of an upstream job that follows that task.
+static bool is_foreign(const struct trigger_sources *sources, const struct job *const *origins,
+                       const struct group *group)
+{
+    static_assert(LIMIT_UPSTREAM_COUNT_MAX <= 32, "one bit per upstream job");
+    bool may_be_local = false;
+    for (size_t i = 0; !group->key.root.time_ms && i < LIMIT_UPSTREAM_COUNT_MAX; i++) {
+        if (origins[i] && (group->ended >> i & 1 ||
+                           local_cause_has_task(origins[i], &group->key.root.cause, &sources->self->id)))
+            return false;
+        may_be_local |= origins[i] != NULL;
+    }
+    return may_be_local;
+}
+
+// Returns true if `upstream` has a due time in the group's window, later than the join's definition.
+static bool is_due_in_window(const struct job *upstream, const struct upstream_trigger *of,
+                             const struct group *group)
+{
+    const int64_t after_ms =
+        MAX_OF(group->key.root.time_ms - 1, MAX_OF(of->since_ms, stamp_wall_ms(upstream->spec.since)));
+    for (size_t i = 0; group->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
+        int64_t due_ms = 0;
+        if (upstream->triggers[i].compiled && due_next(upstream->triggers[i].compiled, after_ms, &due_ms) &&
+            due_ms < group->key.end_ms)
+            return true;
+    }
+    return false;
 }
 
 // Finds an upstream job from which the group can expect a result. Returns false if there is none.
-static bool find_awaited(const struct trigger_sources *sources, const struct job *job,
-                         const struct upstream_trigger *of, const struct group *group, uint8_t *ret_index)
+static bool find_awaited(const struct trigger_sources *sources, const struct upstream_trigger *of,
+                         const struct group *group, uint8_t *ret_index)
 {
-    if (is_manual(group) || group->is_foreign ||
-        (opened_ms(group) <= stamp_wall_ms(job->spec.since) && !group->is_inherited))
-        return false;
-    for (size_t i = 0; i < of->trigger->job_count; i++) {
-        const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[i]);
-        if (group->first[i] || !upstream || time_of(group) <= stamp_wall_ms(upstream->spec.since))
-            continue;
-        *ret_index = (uint8_t)i;
-        return true;
+    const bool is_scheduled = !is_manual(group) && (opened_ms(group) > of->since_ms || group->is_inherited);
+    for (size_t i = 0; !group->is_foreign && i < of->trigger->job_count; i++) {
+        const struct job *upstream = group->first[i] ? NULL : jobs_find(sources->jobs, of->trigger->jobs[i]);
+        if (upstream && ((is_scheduled && time_of(group) > stamp_wall_ms(upstream->spec.since)) ||
+                         is_due_in_window(upstream, of, group))) {
+            *ret_index = (uint8_t)i;
+            return true;
+        }
     }
     return false;
+}
+
+bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
+                      const struct upstream_key *key, int64_t opened_ms, size_t missing)
+{
+    if (opened_ms > of->since_ms || key->end_ms)
+        return MAX_OF(opened_ms, key->end_ms) > of->since_ms;
+    const struct job *upstream = jobs_find(sources->jobs, of->trigger->jobs[missing]);
+    return opened_ms > of->since_ms - JOINS_ADOPT_MS && upstream &&
+           opened_ms > stamp_wall_ms(upstream->spec.since);
+}
+
+// Returns the index of the first upstream job that has no result for the group, which must be open.
+static uint8_t first_missing(const struct group *group)
+{
+    uint8_t index = 0;
+    while (group->first[index])
+        index++;
+    return index;
 }
 
 static void note_wait(const struct trigger_sources *sources, const struct job *job,
                       const struct upstream_trigger *of, const struct group *group)
 {
     struct trigger_join *join = job->triggers[of->index].join;
-    if (!find_awaited(sources, job, of, group, &join->awaited))
+    if (!find_awaited(sources, of, group, &join->awaited))
         return;
     join->since_ms = opened_ms(group);
     join->due_ms = of->window ? group->key.end_ms : join->since_ms;
@@ -266,28 +309,23 @@ static int64_t known_since_ms(const struct self *self, const struct job *job, co
     return MAX_OF(since_ms, replica_for_ms < STORED_JOINS_SYNC_MS ? self->wall_ms - replica_for_ms : 0);
 }
 
+// Returns true if the key needs no further run, because the join has a record for it.
 static bool has_run(const struct trigger_sources *sources, const struct job *job,
-                    const struct upstream_trigger *of, const struct group *group)
+                    const struct upstream_trigger *of, const struct hash *cause)
 {
-    const struct hash cause = upstream_join_cause(of, &group->key);
-    return stored_joins_has_run(sources, job, of->index, &cause);
+    const struct attempts_key key = cause_key(sources, job, of->index, cause);
+    return stored_joins_has_run(sources, job, of->index, cause) || cause_ran_before_edit(job, &key);
 }
 
-static bool is_listed(const struct trigger_sources *sources, const struct upstream_trigger *of, uint64_t id,
-                      const struct group *group)
+// Describes an open group for the list of keys, or for the record that gives it up.
+static struct stored_joins_key describe(const struct trigger_sources *sources,
+                                        const struct upstream_trigger *of, const struct group *group)
 {
-    const struct stored_joins_key key = {.join = id, .cause = upstream_join_cause(of, &group->key)};
-    return stored_joins_is_listed(&sources->stored_joins, &key);
-}
-
-static bool is_inherited(const struct trigger_sources *sources, const struct job *job,
-                         const struct upstream_trigger *of, uint64_t id, const struct group *group)
-{
-    if (!group->is_open || opened_ms(group) > of->since_ms || !is_listed(sources, of, id, group))
-        return false;
-    const struct hash cause = upstream_join_cause(of, &group->key);
-    const struct attempts_key key = cause_key(sources, job, of->index, &cause);
-    return !cause_ran_before_edit(job, &key);
+    struct stored_joins_key key = {.cause = upstream_join_cause(of, &group->key),
+                                   .root = group->key.root,
+                                   .awaited = first_missing(group)};
+    key.is_expected = find_awaited(sources, of, group, &key.awaited);
+    return key;
 }
 
 // Decides for each group whether it is open, and remembers in its results if that is certain.
@@ -297,22 +335,26 @@ static void classify(const struct trigger_sources *sources, const struct job *jo
     const int64_t known_ms = known_since_ms(sources->self, job, job->triggers[of->index].join);
     const uint64_t bit = UINT64_C(1) << (job_hash_of(job->name, job->incarnation).b[0] + of->index) % 64;
     const uint64_t id = stored_joins_id(sources, job, of->index);
-    const uint32_t local = find_local_upstreams(sources, job, of->index);
+    const struct job *origins[LIMIT_UPSTREAM_COUNT_MAX] = {0};
     size_t open_count = 0;
+    find_local_origins(sources, job, of->index, origins);
     for (struct group *group = groups; group < groups + count; group++) {
-        uint8_t awaited = 0;
+        struct stored_joins_key key = {.join = id};
         bool was_certain = false;
         for (size_t k = 0; k < of->trigger->job_count; k++)
             was_certain |= group->first[k] && group->first[k]->open_for & bit;
-        group->is_open = group->count < of->trigger->job_count && !has_run(sources, job, of, group);
-        // A result of a local upstream job shows that the root is this node's. The list outlasts that result.
-        group->is_foreign = local && !group->key.root.time_ms && !(group->ended & local) &&
-                            !is_listed(sources, of, id, group);
-        group->is_inherited = is_inherited(sources, job, of, id, group);
-        group->is_certain = group->is_open && (was_certain || opened_ms(group) >= known_ms) &&
-                            find_awaited(sources, job, of, group, &awaited);
-        group->is_unawaited = of->window && group->is_open && !group->is_certain &&
-                              opened_ms(group) >= known_ms && opened_ms(group) > of->since_ms;
+        if (group->count < of->trigger->job_count) {
+            key.cause = upstream_join_cause(of, &group->key);
+            group->is_open = !has_run(sources, job, of, &key.cause);
+        }
+        // The list outlasts both an edit and the records which show that the root is this node's
+        const struct stored_joins_key *listed =
+            group->is_open ? stored_joins_find(&sources->stored_joins, &key) : NULL;
+        group->is_foreign = group->is_open && !listed && is_foreign(sources, origins, group);
+        group->is_inherited = listed && listed->is_expected;
+        group->is_certain =
+            group->is_open && !group->is_foreign && (was_certain || opened_ms(group) >= known_ms) &&
+            (listed || joins_is_own_key(sources, of, &group->key, opened_ms(group), first_missing(group)));
         open_count += group->is_open;
         const bool is_recent = opened_ms(group) > sources->self->wall_ms - BURST_MS;
         group->is_excess = open_count > (is_recent ? JOINS_BURST_MAX : JOINS_OPEN_MAX);
@@ -331,23 +373,21 @@ static void save_open(struct trigger_sources *sources, const struct job *job,
     struct stored_joins *stored = &sources->stored_joins;
     const uint64_t id = stored_joins_id(sources, job, of->index);
     for (const struct group *group = groups; group < groups + count; group++) {
-        if (!group->is_certain && !group->is_unawaited && !stored->count)
+        if (!group->is_certain && !stored->count)
             continue;
-        struct stored_joins_key key = {.join = id,
-                                       .cause = upstream_join_cause(of, &group->key),
-                                       .root = group->key.root,
-                                       .schedule_version = job->spec.schedule_version,
-                                       .awaited = UINT8_MAX, // none
-                                       .is_recent = opened_ms(group) > sources->self->wall_ms - SAVE_MS};
-        const bool is_new_window = group->is_unawaited && !group->is_excess && !key.is_recent &&
-                                   !stored_joins_is_listed(stored, &key);
+        struct stored_joins_key key =
+            group->is_certain ? describe(sources, of, group)
+                              : (struct stored_joins_key){.cause = upstream_join_cause(of, &group->key)};
+        key.join = id;
+        key.schedule_version = job->spec.schedule_version;
+        key.is_recent = opened_ms(group) > sources->self->wall_ms - SAVE_MS;
         if (!group->is_open)
             stored_joins_remove(stored, &key);
-        else if (group->is_certain ? find_awaited(sources, job, of, group, &key.awaited) : is_new_window)
+        else if (group->is_certain)
             stored_joins_save(stored, &key);
-        else if (group->is_certain || !group->is_excess)
+        else if (!group->is_excess)
             stored_joins_keep(stored, &key);
-        if ((group->is_certain || group->is_unawaited) && key.is_recent) // come back to write the key
+        if (group->is_certain && key.is_recent) // come back to write the key
             sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->self->now_ms + SAVE_MS);
     }
 }
@@ -398,13 +438,9 @@ struct stored_joins_key *joins_list_excess(struct trigger_sources *sources, cons
     struct stored_joins_key *list = base_alloc(count + sources->stored_joins.count + 1, sizeof *list);
     size_t found = 0;
     classify(sources, job, &of, groups, count);
-    for (size_t i = count; i-- > 0;) {
-        if (!groups[i].is_certain || !groups[i].is_excess ||
-            !find_awaited(sources, job, &of, &groups[i], &list[found].awaited))
-            continue;
-        list[found].cause = upstream_join_cause(&of, &groups[i].key);
-        list[found++].root = groups[i].key.root;
-    }
+    for (size_t i = count; i-- > 0;)
+        if (groups[i].is_certain && groups[i].is_excess)
+            list[found++] = describe(sources, &of, &groups[i]);
     found += stored_joins_list_forgotten(sources, job, trigger, list + found);
     job->triggers[trigger].join->has_excess = false;
     *ret_count = found;

@@ -15,6 +15,9 @@
 // look open because its other results and its run have left memory. Only keys that a replica has seen open
 // while it knew all of the join's runs are therefore recorded. Each node that runs a per-node join is the
 // owner of its own keys.
+//
+// A key is expected if a schedule or an event should complete it. Only such a key makes the job overdue. Any
+// other, such as a chain that a manual run has opened, is recorded as skipped instead of missed.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 
@@ -24,11 +27,14 @@
 struct job;
 struct stored_joins_key;
 struct trigger_sources;
+struct upstream_key;
+struct upstream_trigger;
 
 enum {
     JOINS_OPEN_MAX = 64,    // open keys per trigger that wait without a time limit; the newest are preferred
     JOINS_BURST_MAX = 1024, // open keys per trigger, including those that wait for an hour only
     JOINS_NEWEST_COUNT = 4, // the newest keys, open or not, whose results are pinned and offered
+    JOINS_ADOPT_MS = 3600 * 1000, // a new join takes over the open chains up to this age
 };
 
 struct joins {
@@ -47,10 +53,16 @@ struct joins_wait {
 };
 
 // Returns true if `job` names an upstream job that does not exist, or else has a join that is waiting. The
-// oldest key since the last complete one is reported. Keys that only manual runs have opened are ignored, and
-// so are those from before the job had this join or the awaited job its present schedule. Takes constant
+// oldest key since the last complete one is reported. Keys that are not expected are ignored. Takes constant
 // time.
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret);
+
+// Returns true if the join answers for an open key, so that the key gets a record when it is given up. Of the
+// keys opened before the join was defined, these are the window in progress, and the recent chains in which
+// upstream job number `missing`, which has no result, could take part. `opened_ms` is when the first result
+// ended.
+bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
+                      const struct upstream_key *key, int64_t opened_ms, size_t missing);
 
 // Returns the keys to give up: the open keys beyond the limits, which stay pinned until the job has a record
 // for each, and those that a restart has lost. The caller must free the list.

@@ -121,8 +121,10 @@ static void note_fired(const struct trigger_sources *sources, const struct compl
     const struct hash *cause = &row_occurrence(row)->cause;
     struct trigger_join *join = reader->job->triggers[reader->trigger].join;
     join->read_ms = join->read_count++ ? MIN_OF(join->read_ms, row_written_ms(row)) : row_written_ms(row);
+    // A key that has run stays complete after an edit, whereas one that was skipped may still run
     if (is_run_of(sources, reader, row) &&
-        row_occurrence(row)->schedule_version == reader->job->spec.schedule_version &&
+        (row->kind == EVENT_ROW_RESULT ||
+         row_occurrence(row)->schedule_version == reader->job->spec.schedule_version) &&
         join->fired_count < COUNT_OF(join->fired) && !has_fired(join, cause))
         join->fired[join->fired_count++] = *cause;
 }
@@ -202,10 +204,11 @@ static bool is_of(const struct stored_joins *stored, size_t at, uint64_t join)
     return at < stored->count && stored->keys[at].join == join;
 }
 
-bool stored_joins_is_listed(const struct stored_joins *stored, const struct stored_joins_key *key)
+const struct stored_joins_key *stored_joins_find(const struct stored_joins *stored,
+                                                 const struct stored_joins_key *key)
 {
     size_t at = 0;
-    return find_key(stored, key, &at);
+    return find_key(stored, key, &at) ? &stored->keys[at] : NULL;
 }
 
 void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key)
@@ -219,6 +222,7 @@ void stored_joins_save(struct stored_joins *stored, const struct stored_joins_ke
     }
     const struct stored_joins_key before = stored->keys[at];
     stored->is_unwritten |= !key->is_recent && (before.is_recent || before.awaited != key->awaited ||
+                                                before.is_expected != key->is_expected ||
                                                 before.schedule_version != key->schedule_version);
     stored->keys[at] = *key;
     stored->keys[at].is_recent &= before.is_recent;
@@ -260,8 +264,7 @@ void stored_joins_check(struct trigger_sources *sources, const struct job *job, 
     for (size_t i = first_of(stored, id); is_of(stored, i, id); i++) {
         struct stored_joins_key *key = &stored->keys[i];
         key->is_needed |= !join->is_recalled; // its results may still come from disk
-        // A key that awaits no upstream job is dropped with its results
-        if (key->is_needed || key->awaited == UINT8_MAX || job->ownership.role != OWNER_STATE_OWNER ||
+        if (key->is_needed || job->ownership.role != OWNER_STATE_OWNER ||
             stored_joins_has_run(sources, job, trigger, &key->cause))
             continue;
         key->is_needed = true;
@@ -324,6 +327,7 @@ void stored_joins_write(struct trigger_sources *sources)
         buffer_add_u64(&value, (uint64_t)key->root.time_ms);
         buffer_add(&value, key->root.cause.b, HASH_SIZE);
         buffer_add_u8(&value, key->awaited);
+        buffer_add_u8(&value, key->is_expected);
     }
     outbox_write_meta(&sources->self->outbox, STORED_JOINS_META, buffer_view(&value));
     stored->is_unwritten = false;
@@ -332,7 +336,7 @@ void stored_joins_write(struct trigger_sources *sources)
 
 void stored_joins_load(struct stored_joins *stored, struct bytes value)
 {
-    enum { ITEM_SIZE = 3 * 8 + 2 * HASH_SIZE + 1 };
+    enum { ITEM_SIZE = 3 * 8 + 2 * HASH_SIZE + 2 };
     struct reader reader = reader_of(value);
     for (size_t i = 0; i < value.size / ITEM_SIZE; i++) {
         struct stored_joins_key key = {.join = reader_u64(&reader)};
@@ -341,6 +345,7 @@ void stored_joins_load(struct stored_joins *stored, struct bytes value)
         key.root.time_ms = (int64_t)reader_u64(&reader);
         reader_copy(&reader, key.root.cause.b, HASH_SIZE);
         key.awaited = reader_u8(&reader);
+        key.is_expected = reader_u8(&reader);
         stored_joins_save(stored, &key);
     }
     stored->is_unwritten = false;

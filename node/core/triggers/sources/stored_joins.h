@@ -35,6 +35,7 @@ struct stored_joins_key { // an open key of a join
     uint64_t schedule_version; // under which the key was last found open
     uint64_t needed_ms;        // monotonic time at which `is_needed` was last set
     uint8_t awaited;           // index of an upstream job that has no result for the key
+    bool is_expected;          // a schedule or an event should have completed it (open_joins.h)
     bool is_recent;            // most keys complete within moments, so it is not written to disk yet
     bool is_forgotten;         // its results are no longer in memory
     bool is_needed;            // found to be open since the last stored_joins_write()
@@ -64,7 +65,8 @@ void stored_joins_rows_done(struct trigger_sources *sources, uint64_t query);
 
 // Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
 uint64_t stored_joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
-bool stored_joins_is_listed(const struct stored_joins *stored, const struct stored_joins_key *key);
+const struct stored_joins_key *stored_joins_find(const struct stored_joins *stored,
+                                                 const struct stored_joins_key *key);
 void stored_joins_load(struct stored_joins *stored, struct bytes value); // the value of STORED_JOINS_META
 void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key);
 void stored_joins_keep(struct stored_joins *stored, const struct stored_joins_key *key);   // if it is listed
