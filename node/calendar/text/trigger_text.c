@@ -7,7 +7,7 @@
 
 static void add_after(struct phrase *phrase, const struct definition_trigger *trigger)
 {
-    static const char *const OUTCOMES[] = {"", " not-ok", " any"};
+    static const char *const OUTCOMES[] = {"", " (if not ok)", " (any outcome)"};
     phrase_add(phrase, "after ");
     for (size_t i = 0; i < trigger->job_count; i++)
         phrase_add(phrase, "%s%s",

@@ -36,7 +36,13 @@ static void each_kind_has_a_description(void **state)
     assert_words(
         (struct definition_trigger){
             .kind = DEFINITION_AFTER, .jobs = JOBS, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK},
-        "after a not-ok");
+        "after a (if not ok)");
+    assert_words((struct definition_trigger){.kind = DEFINITION_AFTER,
+                                             .jobs = JOBS,
+                                             .job_count = 2,
+                                             .all = true,
+                                             .outcome = DEFINITION_OUTCOME_ANY},
+                 "after a and night/b (any outcome)");
     assert_words((struct definition_trigger){.kind = DEFINITION_BOOT, .delay_ms = 30000}, "boot + 30s");
     assert_words((struct definition_trigger){.kind = DEFINITION_BOOT}, "boot");
     assert_words((struct definition_trigger){.kind = DEFINITION_MEMBER,
