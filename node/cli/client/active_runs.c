@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/cli/client/upstream_runs.h"
 #include "node/cli/output/print.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
@@ -25,10 +26,15 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
             bool is_idle_rollout = is_latest && (reason_find(row->reason, REASON_ROLLOUT_STOPPED) ||
                                                  reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
             due_ms = MAX_OF(due_ms, row->due_ms);
-            runs.open_count +=
-                (!row->is_task && row->has_run && run_status_of_reply(row) == LEDGER_OPEN) || is_idle_rollout;
+            runs.open_count += (!row->is_task && (row->has_run || row->task_count) &&
+                                run_status_of_reply(row) == LEDGER_OPEN) ||
+                               is_idle_rollout;
             runs.may_be_starting |= is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
                                     reason_code(row->reason) == REASON_CLAIMED;
+            if (row->is_retrying && row->status != LEDGER_OPEN) {
+                runs.retry_count++;
+                snprintf(runs.retry_node, sizeof runs.retry_node, "%s", row->node);
+            }
             if (is_open && row->started_ms && !row->task_count) {
                 runs.running_count++;
                 snprintf(runs.node, sizeof runs.node, "%s", row->node);
@@ -61,4 +67,73 @@ void active_runs_notice(const struct active_runs *runs, const char *job, enum ac
         print_notice("the removed job %s is still running %s, and the new job does not wait for %s; `katydid "
                      "cancel %s` stops %s",
                      name, where.text, them, name, them);
+}
+
+void active_runs_notice_retries(const struct active_runs *runs, const char *job,
+                                enum active_runs_change change)
+{
+    if (!runs->retry_count)
+        return;
+    const struct print_text retries =
+        runs->retry_count == 1 ? print_format("a pending retry after a failure on %s", runs->retry_node)
+                               : print_format("%u pending retries, such as after a failure on %s",
+                                              runs->retry_count, runs->retry_node);
+    const char *name = name_short_job(job);
+    if (change == ACTIVE_RUNS_EDITED)
+        print_notice("%s has %s; `katydid runs %s` shows the attempts", name, retries.text, name);
+    else
+        print_notice("%s had %s, which will not run", name, retries.text);
+}
+
+static bool has_same_join(const struct definition *before, const struct definition *after, size_t trigger)
+{
+    if (!after || trigger >= after->trigger_count)
+        return false;
+    const struct hash old = upstream_join_settings(before, trigger),
+                      new = upstream_join_settings(after, trigger);
+    return hash_equal(&old, &new);
+}
+
+// Returns an upstream job without a result for the key, or NULL unless another one has its result.
+static const char *find_awaited(const struct upstream_runs *runs)
+{
+    const char *awaited = NULL;
+    bool is_opened = false;
+    for (size_t i = runs->count; i-- > 0;) {
+        is_opened |= runs->items[i].fits;
+        awaited = runs->items[i].fits ? awaited : runs->items[i].job;
+    }
+    return is_opened ? awaited : NULL;
+}
+
+struct active_join active_runs_find_join(const struct client *origin, const struct definition *before,
+                                         const struct definition *after)
+{
+    struct active_join join = {.is_removed = !after};
+    for (size_t i = 0; i < before->trigger_count && (!join.awaited[0] || join.is_continued); i++) {
+        struct client client = {0};
+        struct upstream_runs runs = {0};
+        if (before->triggers[i].kind != DEFINITION_AFTER || !before->triggers[i].all)
+            continue;
+        if (client_open_quietly(origin->directory, &client))
+            upstream_runs_find(&client, &(struct upstream_runs_query){.definition = before, .trigger = i},
+                               &runs);
+        client_close(&client);
+        const char *awaited = find_awaited(&runs);
+        if (!awaited)
+            continue;
+        snprintf(join.awaited, sizeof join.awaited, "%s", awaited);
+        join.is_continued = has_same_join(before, after, i);
+    }
+    return join;
+}
+
+void active_runs_notice_join(const struct active_join *join, const char *job)
+{
+    if (join->awaited[0] && join->is_continued)
+        print_notice("%s keeps waiting for %s", name_short_job(job), name_short_job(join->awaited));
+    else if (join->awaited[0])
+        print_notice("%s was waiting for %s; its waiting windows or chains are recorded as %s",
+                     name_short_job(job), name_short_job(join->awaited),
+                     join->is_removed ? "cancelled" : "missed");
 }

@@ -13,10 +13,18 @@ enum active_runs_change {
 };
 
 struct active_runs {
-    uint32_t running_count; // commands that are running, counting each task
-    uint32_t open_count;    // runs that have not ended: running, queued, awaiting a retry or rolling out
-    bool may_be_starting;   // a run is due and claimed, and its node may not have reported the start yet
-    char node[NAME_SIZE];   // where one of the commands is running
+    uint32_t running_count;     // commands that are running, counting each task
+    uint32_t open_count;        // runs that have not ended: running, queued, awaiting a retry or rolling out
+    uint32_t retry_count;       // tasks that have failed and await another attempt
+    char retry_node[NAME_SIZE]; // where one of them failed
+    bool may_be_starting;       // a run is due and claimed, and its node may not have reported the start yet
+    char node[NAME_SIZE];       // where one of the commands is running
+};
+
+struct active_join {
+    char awaited[NAME_JOB_SIZE]; // an upstream job that the join waits for, or "" if no join is waiting
+    bool is_removed;
+    bool is_continued; // the next version of the job has the same join
 };
 
 // Counts the unfinished runs among the job's recent ones, on all nodes. Call before an edit, or after a
@@ -24,5 +32,15 @@ struct active_runs {
 struct active_runs active_runs_fetch(const struct client *origin, const char *job);
 // Prints a notice if any of the runs goes on after the change.
 void active_runs_notice(const struct active_runs *runs, const char *job, enum active_runs_change change);
+// Prints a notice if retries were pending. `runs` must have been fetched before the change.
+void active_runs_notice_retries(const struct active_runs *runs, const char *job,
+                                enum active_runs_change change);
+
+// Finds a join of `before` whose latest window or chain is incomplete. `after` is the job's next version, or
+// NULL if the job is to be removed. Uses a separate connection, and ignores errors.
+struct active_join active_runs_find_join(const struct client *origin, const struct definition *before,
+                                         const struct definition *after);
+// Prints what the change does to the join, if one was waiting.
+void active_runs_notice_join(const struct active_join *join, const char *job);
 
 #endif

@@ -29,6 +29,25 @@ class OneNode(fleet_case.FleetCase):
     def windows(self):
         return {edge["job"]: edge["window"] for edge in self.node.ask("graph")["dependencies"]}
 
+    def test_set_and_rm_name_a_waiting_join(self):
+        self.node.run("apply", *fleet.USER, "-", stdin=job_file(
+            ("a", "cron: '0 0 1 1 *'"), ("b", "cron: '5 0 1 1 *'"), ("join", "after: {jobs: [a, b]}")))
+        self.assertNotIn("waiting", self.node.run("set", "join", "--timeout", "1m").stderr)
+        self.node.run("run", "a", "--wait")
+        self.assertEqual(self.node.ask("why", "join")["waiting_for"], ["b"])
+        self.assertIn("join keeps waiting for b", self.node.run("set", "join", "--timeout", "2m").stderr)
+        changed = self.node.run("set", "join", "--after", "a", "--after", "b", "--outcome", "any")
+        self.assertRegex(changed.stderr, r"join was waiting for b;[^`]*missed")
+        self.assertRegex(self.node.run("rm", "join").stderr, r"join was waiting for b;[^`]*cancelled")
+
+    def test_set_and_rm_name_a_pending_retry_of_a_task(self):
+        self.node.run("add", "flaky", *fleet.USER, "--cron", "0 0 1 1 *", "--spread", "all", "--retries", "2",
+                      "--retry-delay", "1h", "--", "false")
+        self.node.run("run", "flaky")
+        fleet.wait_until(lambda: self.node.ended("flaky", "failed"), 20, "flaky failed")
+        self.assertIn("flaky has a pending retry", self.node.run("set", "flaky", "--timeout", "1m").stderr)
+        self.assertIn("flaky had a pending retry", self.node.run("rm", "flaky").stderr)
+
     def test_default_key_follows_the_upstream_jobs(self):
         text = job_file(("mixed", "after: {jobs: [prune, early]}"),
                         ("late", "daily: '00:15', zone: Europe/Berlin"), ("early", "daily: '23:30', zone: Europe/Berlin"),

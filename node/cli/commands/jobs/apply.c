@@ -44,6 +44,7 @@ struct step { // the planned change to one job
     // owned: the record to sign, later replaced by the signed record; empty if the job is unchanged
     struct buffer record;
     struct active_runs active;
+    struct active_join join;
 };
 
 struct work { // hash of an added job's command and schedule, used to detect renames
@@ -161,6 +162,8 @@ static int plan_job(void *context, const struct job_view *view)
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
+    if (kind == STEP_CHANGED)
+        step->join = active_runs_find_join(&plan->session.client, base, definition);
     if (!is_same)
         draft_step(&plan->session, step, view);
     return COMMAND_DONE;
@@ -198,7 +201,9 @@ static int plan_removal(void *context, const struct job_view *view)
         job_set_has_job(&plan->set, definition->namespace_name, definition->name))
         return COMMAND_DONE;
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
-    draft_removal(&plan->session, add_step(plan, STEP_PRUNED, view->job), definition);
+    struct step *step = add_step(plan, STEP_PRUNED, view->job);
+    step->join = active_runs_find_join(&plan->session.client, definition, NULL);
+    draft_removal(&plan->session, step, definition);
     return COMMAND_DONE;
 }
 
@@ -434,11 +439,14 @@ static size_t fetch_active(struct plan *plan)
 
 static void notice_active(const struct plan *plan, size_t unchecked_count)
 {
-    for (const struct step *step = plan->steps; step < plan->steps + plan->count; step++)
-        active_runs_notice(&step->active, step->job,
-                           step->kind == STEP_ADDED    ? ACTIVE_RUNS_RECREATED
-                           : step->kind == STEP_PRUNED ? ACTIVE_RUNS_REMOVED
-                                                       : ACTIVE_RUNS_EDITED);
+    for (const struct step *step = plan->steps; step < plan->steps + plan->count; step++) {
+        const enum active_runs_change change = step->kind == STEP_ADDED    ? ACTIVE_RUNS_RECREATED
+                                               : step->kind == STEP_PRUNED ? ACTIVE_RUNS_REMOVED
+                                                                           : ACTIVE_RUNS_EDITED;
+        active_runs_notice(&step->active, step->job, change);
+        active_runs_notice_retries(&step->active, step->job, change);
+        active_runs_notice_join(&step->join, step->job);
+    }
     if (unchecked_count)
         print_notice("%zu jobs were not checked for unfinished runs; `katydid queue` lists what is running",
                      unchecked_count);

@@ -144,11 +144,15 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     if (is_unchanged(editing, definition))
         return COMMAND_DONE;
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
+    const struct active_join join =
+        active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);
     active_runs_notice(&active, editing->view->job, ACTIVE_RUNS_EDITED);
+    active_runs_notice_retries(&active, editing->view->job, ACTIVE_RUNS_EDITED);
+    active_runs_notice_join(&join, editing->view->job);
     warn_preflight(editing, definition);
     return COMMAND_DONE;
 }

@@ -136,11 +136,15 @@ int commands_rm(const struct command_line *line)
                               .stamp = sign_stamp(&session.signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
+    const struct active_runs before = active_runs_fetch(&session.client, session.view.job);
+    const struct active_join join = active_runs_find_join(&session.client, definition, NULL);
     struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
     RETURN_IF_ERROR(put_and_print(line, &session, "removed", id));
-    // Ask after the removal, so that a run which is just starting is included.
+    // Ask again after the removal, so that a run which is just starting is included.
     const struct active_runs active = active_runs_fetch(&session.client, session.view.job);
     active_runs_notice(&active, session.view.job, ACTIVE_RUNS_REMOVED);
+    active_runs_notice_retries(&before, session.view.job, ACTIVE_RUNS_REMOVED);
+    active_runs_notice_join(&join, session.view.job);
     notice_downstream(&session);
     return COMMAND_DONE;
 }

@@ -169,12 +169,7 @@ void stored_joins_rows_done(struct trigger_sources *sources, uint64_t query)
 
 uint64_t stored_joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
 {
-    const struct definition *definition = jobs_definition(sources->jobs, job);
-    const struct hash settings =
-        definition_schedule(&(struct definition){.triggers = &definition->triggers[trigger],
-                                                 .trigger_count = 1,
-                                                 .zone = definition->zone,
-                                                 .spread = definition->spread});
+    const struct hash settings = upstream_join_settings(jobs_definition(sources->jobs, job), trigger);
     return bytes_load(job_hash_of(job->name, job->incarnation).b, 8) ^ bytes_load(settings.b, 8) ^ trigger;
 }
 

@@ -44,6 +44,14 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
            (status == LEDGER_OK) == (trigger->outcome == DEFINITION_OUTCOME_OK);
 }
 
+struct hash upstream_join_settings(const struct definition *definition, size_t trigger)
+{
+    return definition_schedule(&(struct definition){.triggers = &definition->triggers[trigger],
+                                                    .trigger_count = 1,
+                                                    .zone = definition->zone,
+                                                    .spread = definition->spread});
+}
+
 // Returns the time that decides which window a result belongs to.
 static int64_t time_of(const struct upstream_result *result)
 {

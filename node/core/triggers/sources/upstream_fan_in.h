@@ -41,6 +41,9 @@ bool upstream_is_named(const struct definition_trigger *trigger, const char *dow
 // Returns true if `status` is an outcome that the trigger waits for.
 bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status status);
 
+// Returns a hash of the settings of a join that decide its keys. An edit that changes them ends the join.
+struct hash upstream_join_settings(const struct definition *definition, size_t trigger);
+
 struct upstream_trigger { // identifies one trigger of a downstream job
     const char *downstream;
     const struct definition_trigger *trigger;
