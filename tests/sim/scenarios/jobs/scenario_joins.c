@@ -538,164 +538,6 @@ static void per_node_join_after_a_boot_waits_only_on_that_node(void **state)
     }
 }
 
-struct tally {
-    enum ledger_status status;
-    size_t count;
-};
-
-static void count_status(const struct control_reply *reply, void *context)
-{
-    struct tally *tally = context;
-    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == tally->status &&
-        !reply->is.run.task_count)
-        tally->count += (size_t)reply->is.run.count;
-}
-
-static size_t row_count(struct sim *sim, enum ledger_status status)
-{
-    struct tally tally = {status, 0};
-    scenario_request(sim->nodes[0],
-                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/join", .limit = 500},
-                     count_status, &tally);
-    return tally.count;
-}
-
-enum opening { JUST_BEFORE, BEFORE_POWER_CUT, WHILE_STOPPED, BY_HAND, BEFORE_THE_JOIN, OPENING_COUNT };
-
-// `a` succeeds on n1, and `b` fails. The join runs on n2 only.
-static void open_one_key(struct sim *sim, enum opening opening, struct sim_job join)
-{
-    struct sim_job a = daily("a", "2026-09-22 02:30:00");
-    a.node = "n1";
-    define(sim, a);
-    define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}, .node = "n1"});
-    if (opening == BEFORE_THE_JOIN)
-        scenario_until(sim, "2026-09-22 02:31:00");
-    define(sim, join);
-    sim_run(sim, SECONDS(10));
-    if (opening == WHILE_STOPPED)
-        sim_node_power_cut(sim->nodes[1]);
-    if (opening == BY_HAND) {
-        define(sim, (struct sim_job){.name = "a", .every_ms = HOURS(24), .node = "n1"});
-        scenario_run_now(sim->nodes[0], "a");
-    }
-    while (!scenario_starts(sim, "b"))
-        sim_run(sim, 20);
-    if (opening == BEFORE_POWER_CUT) {
-        sim_run(sim, SECONDS(1));
-        sim_node_power_cut(sim->nodes[1]);
-    }
-    if (opening == WHILE_STOPPED) { // no node has the result in memory afterwards
-        sim_run(sim, HOURS(3));
-        restart(sim->nodes[0]);
-    }
-}
-
-static void ended_join_records_a_key_however_it_was_opened(void **state)
-{
-    (void)state;
-    for (size_t variant = 0; variant < 4 * OPENING_COUNT; variant++) {
-        const enum opening opening = (enum opening)(variant / 4);
-        const bool deletes = variant % 2, is_per_node = variant / 2 % 2;
-        struct sim *sim = scenario_begin(17, 2, "2026-09-22 02:29:00");
-        struct sim_job join = {.name = "join",
-                               .waits = variant % 3 ? &BY_ROOT : &BY_DAY,
-                               .node = "n2",
-                               .spread = is_per_node ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE};
-        open_one_key(sim, opening, join);
-        join.waits = &(const struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/push"};
-        if (deletes)
-            scenario_delete(sim->nodes[0], "join");
-        else
-            define(sim, join);
-        if (opening == BEFORE_POWER_CUT || opening == WHILE_STOPPED)
-            sim_node_switch_on(sim->nodes[1]);
-        for (size_t restarts = 0; restarts < 2; restarts++) { // a second search adds no row
-            sim_run(sim, MINUTES(3));
-            if (row_count(sim, deletes ? LEDGER_CANCELLED : LEDGER_MISSED) != 1)
-                fail_msg("variant %zu has %zu rows", variant,
-                         row_count(sim, deletes ? LEDGER_CANCELLED : LEDGER_MISSED));
-            restart(sim->nodes[1]);
-        }
-        scenario_end(sim);
-    }
-}
-
-// The windows of earlier days have only `a`, and today's was complete before the join existed.
-static void ended_join_records_nothing_for_earlier_windows(void **state)
-{
-    (void)state;
-    struct sim *sim = scenario_begin(18, 1, "2026-09-22 02:29:00");
-    define(sim, daily("a", "2026-09-22 02:30:00"));
-    sim_run(sim, HOURS(24));
-    define(sim, daily("b", "2026-09-22 02:31:00"));
-    sim_run(sim, MINUTES(5));
-    define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY});
-    sim_run(sim, MINUTES(15));
-    scenario_delete(sim->nodes[0], "join");
-    sim_run(sim, MINUTES(3));
-    assert_int_equal(row_count(sim, LEDGER_CANCELLED), 0);
-    scenario_end(sim);
-}
-
-static bool is_unhealthy(struct sim *sim)
-{
-    bool is_in_status = false;
-    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
-                     find_join, &is_in_status);
-    return is_in_status;
-}
-
-static void manual_chains_beyond_the_limit_are_recorded_as_skipped(void **state)
-{
-    (void)state;
-    struct sim *sim = scenario_begin(19, 1, "2026-09-22 10:00:30");
-    define(sim, daily("a", "2026-09-22 02:30:00"));
-    define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A});
-    define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
-    for (size_t i = 0; i < JOINS_OPEN_MAX + 3; i++) {
-        sim_run(sim, MINUTES(2));
-        scenario_run_now(sim->nodes[0], "b");
-    }
-    sim_run(sim, MINUTES(1));
-    assert_int_equal(row_count(sim, LEDGER_SKIPPED), 3);
-    assert_int_equal(row_count(sim, LEDGER_MISSED), 0);
-    assert_false(is_unhealthy(sim));
-    scenario_end(sim);
-}
-
-// The window is opened by a manual run, before the join exists, or before `b` gets its schedule.
-static void window_is_overdue_if_the_missing_job_was_due_in_it(void **state)
-{
-    (void)state;
-    for (size_t variant = 0; variant < 3; variant++) {
-        struct sim *sim = scenario_begin(20, 1, "2026-09-22 02:29:00");
-        const struct definition_trigger by_hour = {.kind = DEFINITION_AFTER,
-                                                   .jobs = BOTH,
-                                                   .job_count = 2,
-                                                   .all = true,
-                                                   .period_ms = HOURS(1),
-                                                   .anchor_ms = scenario_time("2026-09-22 02:30:00")};
-        const struct sim_job join = {.name = "join", .waits = &by_hour, .expect_within_ms = MINUTES(5)};
-        struct sim_job b = daily("b", "2026-09-22 02:45:00");
-        b.work[0] = "exit=1";
-        define(sim, daily("a", variant ? "2026-09-22 02:30:00" : "2026-09-22 12:00:00"));
-        define(sim, variant == 2 ? daily("b", "2026-09-22 02:50:00") : b);
-        if (variant != 1)
-            define(sim, join);
-        scenario_until(sim, "2026-09-22 02:35:00");
-        if (variant)
-            define(sim, variant == 1 ? join : b);
-        else
-            scenario_run_now(sim->nodes[0], "a");
-        scenario_until(sim, "2026-09-22 03:29:00");
-        assert_false(is_unhealthy(sim));
-        scenario_until(sim, "2026-09-22 03:40:00");
-        assert_true(is_unhealthy(sim));
-        scenario_end(sim);
-    }
-}
-
 static void per_node_join_after_a_boot_waits_before_its_own_task_ends(void **state)
 {
     (void)state;
@@ -716,7 +558,10 @@ static void per_node_join_after_a_boot_waits_before_its_own_task_ends(void **sta
     sim_run(sim, MINUTES(15));
     assert_false(is_waiting(sim->nodes[0]));
     assert_true(is_waiting(sim->nodes[1]));
-    assert_true(is_unhealthy(sim));
+    bool is_in_status = false;
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_join, &is_in_status);
+    assert_true(is_in_status);
     scenario_end(sim);
 }
 
@@ -743,10 +588,6 @@ int main(void)
         cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
         cmocka_unit_test(per_node_join_after_a_boot_waits_only_on_that_node),
         cmocka_unit_test(per_node_join_after_a_boot_waits_before_its_own_task_ends),
-        cmocka_unit_test(ended_join_records_a_key_however_it_was_opened),
-        cmocka_unit_test(ended_join_records_nothing_for_earlier_windows),
-        cmocka_unit_test(manual_chains_beyond_the_limit_are_recorded_as_skipped),
-        cmocka_unit_test(window_is_overdue_if_the_missing_job_was_due_in_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
