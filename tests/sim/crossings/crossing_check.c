@@ -142,6 +142,23 @@ static bool went_well(const struct check *check, const struct judged *judged)
     return judged->expected.demand == MODEL_FORBIDDEN && !job->has_window;
 }
 
+// Returns true if the job is a join that waits in vain: a file changed on a node where one branch of the
+// chain does not run.
+static bool has_dead_branch(const struct crossing_history *history, size_t job)
+{
+    const struct crossing_job *root = &history->jobs[0];
+    const unsigned parents = history->jobs[job].parents;
+    if (root->trigger != ON_FILE || root->placement != PLACE_ALL || !(parents & (parents - 1)))
+        return false;
+    for (size_t i = 1; i < job; i++)
+        for (size_t round = 0; history->jobs[i].placement == PLACE_ALL && round < CROSSING_ROUND_COUNT;
+             round++)
+            if (root->fired_ms[round] != CROSSING_NEVER &&
+                !(history->jobs[i].nodes >> root->changed_node[round] & 1))
+                return true;
+    return false;
+}
+
 // A job is never named if all went well, and is not named at the end if its last run went well.
 static void check_healthy(const struct check *check, size_t job)
 {
@@ -169,7 +186,7 @@ static void check_healthy(const struct check *check, size_t job)
          i++)
         is_last_well &= history->attempts[i].job != 0 ||
                         history->attempts[i].ended_ms < (CROSSING_ROUND_COUNT + 1) * CROSSING_ROUND_MS;
-    if (last && is_all_well)
+    if (last && is_all_well && !has_dead_branch(history, job))
         require(check, last, SIM_RULE_HEALTHY, !is_named(check, job, 0, CROSSING_NEVER),
                 "and all before it went well, but status named the job");
     if (last && is_last_well && last->task.round == CROSSING_ROUND_COUNT - 1)
