@@ -60,7 +60,7 @@
     ROW(TRIGGERS_EDITED, OTHER, "was still waiting to start when the job's triggers were changed") \
     /* Overdue jobs */ \
     ROW(UPSTREAM_MISSING, OTHER, "it depends on {upstream:job}, which does not exist") \
-    ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} on this node was {outcome}") \
+    ROW(UPSTREAM_TASK_NOT_OK, OTHER, "not triggered: the outcome of {upstream:job} was {outcome}") \
     ROW(SUMMARY_DROPPED, OTHER, \
         "more than {limit:number} runs waited for their nodes' results, so the oldest may not have triggered " \
         "their downstream jobs; shorten --catch-up-within") \
@@ -78,6 +78,7 @@
     ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
     ROW(OVERDUE_RUNNING, OTHER, "a run has not ended") \
     ROW(OVERDUE_UNFINISHED, OTHER, "a run has no result") \
+    ROW(OVERDUE_TASK_ABSENT, OTHER, "a run waits for {node}, which has not started its task") \
     ROW(OVERDUE_NODE_OFFLINE, OTHER, "it has not run on {node}, which is offline") \
     ROW(OVERDUE_UNCLAIMED, OTHER, "no node has started or skipped the run") \
     ROW(OVERDUE_SKIPPED, OTHER, "skipped[: {cause:reason}]") \

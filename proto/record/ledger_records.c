@@ -207,6 +207,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_INSTANT(13, struct ledger_claim, local_ms),
     CODEC_INSTANT(210, struct ledger_claim, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
+    CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};
@@ -292,6 +293,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID(15, struct ledger_result, definition),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
+    CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
@@ -321,6 +323,7 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_INSTANT(6, struct ledger_skip, at_ms),
     CODEC_INSTANT(210, struct ledger_skip, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
+    CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),

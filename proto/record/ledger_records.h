@@ -66,6 +66,9 @@ struct ledger_root {
     // whose time the nodes do not agree on.
     int64_t time_ms;
     struct hash cause; // the first run's cause, or zero if that run has a due time
+    // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
+    // are paired (node/core/triggers/sources/targeted_chain.h).
+    struct hash request;
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
 // is its own root, which is not stored.

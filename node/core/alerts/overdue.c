@@ -292,7 +292,10 @@ static void find_absent_task(struct search *search)
         const struct summaries_item *item = &summaries->items[i];
         if (item->absent_ms && item->run.incarnation == search->job->incarnation &&
             strcmp(item->run.job, search->job->name) == 0 && is_late(search, item->absent_ms))
-            add(search, item->absent_ms, REASON_CONST(OVERDUE_UNFINISHED));
+            add(search, item->absent_ms,
+                reason_make(REASON_OVERDUE_TASK_ABSENT,
+                            fleet_node_name(search->schedule->fleet, &item->absent))
+                    .packed);
     }
 }
 

@@ -17,6 +17,7 @@
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/local_cause.h"
+#include "node/core/triggers/sources/targeted_chain.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -97,7 +98,9 @@ static struct node_id *find_expected(const void *context, const struct history_i
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
-    if (!job || firing.at_ms <= grouping->complete_ms)
+    const struct table_run_request *targeted =
+        table_find_run_request(&api->self->table, &(struct record_id){run->root.request});
+    if (!job || firing.at_ms <= grouping->complete_ms || (!targeted && !hash_is_zero(&run->root.request)))
         return NULL;
     const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);
@@ -114,6 +117,10 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(api->jobs, &run->key, &node->id))
             *APPEND(ids, *ret_count, capacity) = node->id;
+    // A pass of its own, because the search may evict `definition` from the cache
+    for (size_t i = *ret_count; targeted && i-- > 0;)
+        if (targeted_chain_excludes(api->jobs, &targeted->body, job, run->key.trigger, &ids[i]))
+            ids[i] = ids[--*ret_count];
     return ids;
 }
 

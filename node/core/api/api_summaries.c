@@ -182,12 +182,15 @@ static bool defer_to_earlier_run(struct api *api, const struct history *history,
 static void note_absent_tasks(const struct api *api, const struct history_item *run,
                               struct summaries_item *item)
 {
-    bool is_absent = false;
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        is_absent |= task->is_derived && !fleet_is_offline(api->fleet, &task->key.target) &&
-                     api_task_of(api, task).status == LEDGER_OPEN;
-    if (!is_absent || !item->absent_ms)
-        item->absent_ms = is_absent ? api->self->wall_ms : 0;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        if (!task->is_derived || fleet_is_offline(api->fleet, &task->key.target) ||
+            api_task_of(api, task).status != LEDGER_OPEN)
+            continue;
+        item->absent = task->key.target;
+        item->absent_ms = item->absent_ms ? item->absent_ms : api->self->wall_ms;
+        return;
+    }
+    item->absent_ms = 0;
 }
 
 // Returns true if the run needs no further check until another of its records arrives.

@@ -12,8 +12,7 @@
 
 #include <stdlib.h>
 
-// Returns the run request behind the occurrence if it names specific nodes, otherwise NULL.
-static const struct run_request *find_request(const struct jobs *jobs, const struct attempts_key *key)
+const struct run_request *placement_find_request(const struct jobs *jobs, const struct attempts_key *key)
 {
     bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key);
     const struct table_run_request *row =
@@ -23,7 +22,7 @@ static const struct run_request *find_request(const struct jobs *jobs, const str
 
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node)
 {
-    const struct run_request *request = find_request(jobs, key);
+    const struct run_request *request = placement_find_request(jobs, key);
     return !request || node_id_is_among(node, request->targets, request->target_count);
 }
 
@@ -59,7 +58,7 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
                          uint32_t attempt)
 {
     return !job->spec.is_per_node &&
-           (jobs_is_task(job, &key->target) || find_request(jobs, key) ||
+           (jobs_is_task(job, &key->target) || placement_find_request(jobs, key) ||
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 
@@ -223,7 +222,7 @@ struct reason placement_explain(const struct jobs *jobs, const struct job *job,
                                 const struct placement_request *placement)
 {
     const struct attempts_key *key = placement->key;
-    const struct run_request *request = find_request(jobs, key);
+    const struct run_request *request = placement_find_request(jobs, key);
     const struct node_id *node = is_pinned(key)                                     ? &key->target
                                  : request && job->spec.fanout_kind != SPREAD_NODES ? request->targets
                                                                                     : NULL;

@@ -21,6 +21,7 @@
 
 struct job;
 struct jobs;
+struct run_request;
 
 struct placement_request {
     const struct attempts_key *key;
@@ -42,6 +43,8 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
 // Returns the reason why no node can be chosen to execute the occurrence.
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,
                                 const struct placement_request *request);
+// Returns the run request behind the occurrence if it names specific nodes, otherwise NULL.
+const struct run_request *placement_find_request(const struct jobs *jobs, const struct attempts_key *key);
 // Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
 // them.
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);

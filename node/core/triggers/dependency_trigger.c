@@ -14,6 +14,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/targeted_chain.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -114,21 +115,22 @@ static bool has_other_run(const struct schedule *schedule, const struct upstream
     return false;
 }
 
-// Records that this node's task has not been triggered, because an upstream task that it follows has not
-// succeeded. The run would otherwise wait for this node until its window closes. The record is provisional
-// (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes its join.
+// Records that this node's task has not been triggered, because the upstream task or summary that it follows
+// has not succeeded. The run would otherwise wait for this node until its window closes. The record is
+// provisional (attempts_is_provisional), so the task still starts after a retry, or a backfill that completes
+// its join.
 static void skip_untriggered(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
                              const struct completions_view *view, size_t index)
 {
     const struct upstream_result *result = &view->results[index];
-    if (node_id_is_zero(&view->items[index]->occurrence.target) ||
+    if (!view->is_per_node || !completions_is_per_node(view->items[index]) ||
         of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || upstream_fits(of->trigger, result->status) ||
         !upstream_is_named(of->trigger, job->name, result->job, result->is_hook) ||
         result->ended_ms <= window_start_ms(schedule, job))
         return;
     const struct upstream_key shared = upstream_key_of(of, result);
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
-                                               : retried_task_origin(of, view, index)->occurrence.hash;
+                                               : retried_task_origin(of, view, index)->result.occurrence.hash;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
     if (attempts_find(&job->attempts, &key) ||
         stored_joins_has_run(schedule->sources, job, of->index, &cause) ||
@@ -137,8 +139,10 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     const struct reason reason =
         reason_make(REASON_UPSTREAM_TASK_NOT_OK, result->job,
                     ledger_status_text(result->status ? result->status : LEDGER_SKIPPED));
-    const struct ledger_skip skip = {
-        .count = 1, .status = LEDGER_SKIPPED, .reason = reason.packed, .root = shared.root};
+    const struct ledger_skip skip = {.count = 1,
+                                     .status = LEDGER_SKIPPED,
+                                     .reason = reason.packed,
+                                     .root = targeted_chain_root(of, view, &index, 1)};
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 

@@ -216,20 +216,17 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     return 0;
 }
 
-static bool is_own_task(const struct check *check, const struct proofs_result *result)
-{
-    return result && result->is_task && node_id_equal(&result->signer, &check->context->verified->self);
-}
-
-// Returns the unsuccessful task that the proof's first result repeats, or NULL. The start then has that
-// task's cause (core/triggers/sources/retried_task.h). Both must be tasks of this node, with the same job and
-// root.
+// Returns the unsuccessful record that the proof's first result repeats, or NULL. The start then has that
+// record's cause (core/triggers/sources/retried_task.h). Both must have the same job and root, and be either
+// tasks of this node or results of whole runs.
 static const struct proofs_result *find_repeated_task(const struct check *check,
+                                                      const struct definition_trigger *trigger,
                                                       const struct proofs_cause *proof)
 {
     const struct proofs_result *retry = proof->results[0], *task = proof->results[1];
-    if (!is_own_task(check, retry) || !is_own_task(check, task) || strcmp(retry->job, task->job) != 0 ||
-        task->upstream.status == LEDGER_OK ||
+    if (trigger->all || trigger->outcome != DEFINITION_OUTCOME_OK ||
+        check->definition.spread != DEFINITION_SPREAD_ALL || !task || task->is_task != retry->is_task ||
+        strcmp(retry->job, task->job) != 0 || task->upstream.status == LEDGER_OK ||
         !upstream_has_key(&retry->upstream, &(struct upstream_key){.root = task->upstream.root}))
         return NULL;
     return task;
@@ -329,13 +326,21 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         results[i].job = proof->results[i]->job;
         ended_ms = MAX_OF(ended_ms, results[i].ended_ms);
     }
-    const struct proofs_result *repeated = proof && !trigger->all ? find_repeated_task(check, proof) : NULL;
+    const struct proofs_result *repeated = proof ? find_repeated_task(check, trigger, proof) : NULL;
     if (repeated)
         results[0].occurrence = repeated->upstream.occurrence;
     if (verify_upstream_cause(check, trigger, results, count))
         return CHECK_DENIED;
     for (size_t i = 0; i < count; i++) {
         int outcome = verify_upstream_signer(check, proof->results[i]);
+        if (outcome)
+            return outcome;
+    }
+    if (repeated) {
+        // Any node may record a failure, but could then start the job again and again with one real success
+        struct proofs_result strict = *repeated;
+        strict.statement.is_open_to_all = false;
+        int outcome = verify_upstream_signer(check, &strict);
         if (outcome)
             return outcome;
     }

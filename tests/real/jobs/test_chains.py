@@ -244,6 +244,23 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
         self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
 
+    def test_chain_on_other_nodes_finishes_after_a_retry_and_a_run_on_one_node(self):
+        node, each = self.nodes[0], ("--spread", "all")
+        left_out = next(other.name for other in self.nodes if other.name != "bert")
+        node.add("some", "--every", "30d", *each, "--not-node", left_out,
+                 "--shell", "test $KATYDID_NODE != bert -o $KATYDID_CAUSE = retry")
+        node.add("each", "--after", "some", *each, "--", "true")
+        node.add("end", "--after", "each", "--", "true")
+        for other in self.nodes:
+            fleet.wait_until(lambda: any(job["name"] == "end" for job in other.ask("jobs")), 20, "the job has arrived")
+        node.run("run", "some", "--wait", status=fleet.FAILED)
+        runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
+        fleet.wait_until(lambda: runs("each") == ["skipped"], 20, "every node has run or skipped its task")
+        node.run("retry", "some", "--wait")
+        fleet.wait_until(lambda: runs("each") == runs("end") == ["ok"], 20, "the original run is complete")
+        third = next(other.name for other in self.nodes if other.name not in ("bert", left_out))
+        self.assertEqual(outcomes(node.ask("run", "some", "--on", third, "--wait", "--chain")), {"each": "ok", "end": "ok"})
+
     def test_retry_on_several_nodes_avoids_those_that_succeeded(self):
         node, seen = self.nodes[0], self.fleet.path("spread")
         names = sorted(other.name for other in self.nodes)

@@ -48,6 +48,11 @@ void completions_deinit(struct completions *store)
     *store = (struct completions){0};
 }
 
+bool completions_is_per_node(const struct completions_item *item)
+{
+    return item->is_summary || !node_id_is_zero(&item->occurrence.target);
+}
+
 // --- downstream jobs ---
 
 static struct completions_downstream make_downstream(struct job *job, const struct definition *definition,
@@ -131,8 +136,11 @@ bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream,
                            const struct completions_item *item)
 {
-    return is_wanted(downstream, item->occurrence.job, is_hook(sources, item->occurrence.job),
-                     item->result.status);
+    const char *job = item->occurrence.job;
+    // A node that follows summaries needs an unsuccessful one too, to skip its task (dependency_trigger.c)
+    const bool may_skip = item->is_summary && downstream->job->spec.is_per_node;
+    return is_wanted(downstream, job, is_hook(sources, job), item->result.status) ||
+           (may_skip && is_wanted(downstream, job, is_hook(sources, job), LEDGER_OK));
 }
 
 static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
@@ -284,9 +292,9 @@ static bool is_untriggered(const struct event_row *row)
     return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
 }
 
-// Returns true if this node's task may have ended otherwise than those of the other nodes, and a per-node job
-// follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds on all nodes
-// alike.
+// Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
+// a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
+// on all nodes alike.
 static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
 {
     const char *job = row_occurrence(row)->job;
@@ -331,7 +339,8 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
                                                  .ended_ms = is_result ? result->ended_ms : skip->at_ms},
                                       .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
                                       .definition = is_result ? result->definition : (struct hash){{0}},
-                                      .position = position};
+                                      .position = position,
+                                      .is_summary = row_is_summary(row)};
     const bool is_task = !node_id_is_zero(&fields.occurrence.target);
     if (is_task && !add_task(sources, row))
         return;
@@ -342,7 +351,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
         fields.result.status = LEDGER_OPEN;
     if ((completions_is_awaited(sources, fields.occurrence.job, fields.result.status) ||
          was_awaited(sources, fields.occurrence.job, fields.result.status) ||
-         (is_task && may_leave_task_open(sources, row))) &&
+         (completions_is_per_node(&fields) && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
 }
@@ -374,7 +383,9 @@ void completions_view_init_replaced(struct completions_view *view, const struct 
     const struct completions *store = &sources->completions;
     const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
-                                      .items = base_alloc(store->count + 1, sizeof *view->items)};
+                                      .items = base_alloc(store->count + 1, sizeof *view->items),
+                                      .jobs = sources->jobs,
+                                      .is_per_node = job->spec.is_per_node};
     for (size_t i = 0; i < store->count; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = is_hook(sources, item->occurrence.job);
@@ -419,7 +430,7 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
     if (!ret->count || !upstream_cause(of, chosen, ret->count, &ret->cause))
         return false;
     if (!of->trigger->all)
-        ret->cause = retried_task_origin(of, view, newest)->occurrence.hash;
+        ret->cause = retried_task_origin(of, view, newest)->result.occurrence.hash;
     return true;
 }
 

@@ -51,6 +51,7 @@ struct completions_item {
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
     uint64_t open_for;      // one hashed bit per join that is known not to have run for this result
+    bool is_summary;        // the result of a whole run of a per-node job
     bool is_pinned;         // a join needs the item, so it is not evicted (open_joins.h)
     bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };
@@ -82,6 +83,8 @@ struct completions_view {            // the completions relevant to one downstre
     struct upstream_result *results; // owned
     const struct completions_item **items; // owned
     size_t count;
+    const struct jobs *jobs; // borrowed
+    bool is_per_node;        // the downstream job runs on every node
 };
 
 struct completions_found { // a run that upstream results have triggered, and the results that triggered it
@@ -92,6 +95,8 @@ struct completions_found { // a run that upstream results have triggered, and th
 };
 
 void completions_deinit(struct completions *store);
+// Returns true if the item is a task or the summary of a per-node job.
+bool completions_is_per_node(const struct completions_item *item);
 
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);

@@ -17,10 +17,11 @@ struct summaries_item {
     struct ledger_occurrence run; // its target is zero
     uint64_t noted_ms;            // monotonic time at which a record of one of its tasks last arrived
     uint64_t check_ms;            // monotonic time at which to read the run's records
-    int64_t absent_ms; // wall time since which checks have found an online node without a record, or 0
-    bool is_waiting;   // a check has found that the run lacks its summary
-    bool has_failure;  // a task has ended with an outcome other than ok
-    bool asks_fleet;   // the local records are not enough to decide, so the next query goes to all nodes
+    int64_t absent_ms;     // wall time since which checks have found an online node without a record, or 0
+    struct node_id absent; // one such node
+    bool is_waiting;       // a check has found that the run lacks its summary
+    bool has_failure;      // a task has ended with an outcome other than ok
+    bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
 };
 
 struct summaries {

@@ -1,30 +1,47 @@
 #include "node/core/triggers/sources/retried_task.h"
 
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/record/change_records.h"
 
 #include <string.h>
 
 static bool is_retry(const struct completions_item *item)
 {
-    return item->occurrence.trigger == OCCURRENCE_RUN_REQUEST && !node_id_is_zero(&item->occurrence.target) &&
+    return item->occurrence.trigger == OCCURRENCE_RUN_REQUEST && completions_is_per_node(item) &&
            !hash_equal(&item->result.root.cause, &item->occurrence.cause);
+}
+
+// Returns true if the `earlier` retry ran on every node that `retry` names. For a task, only its own node
+// counts.
+static bool covers(const struct jobs *jobs, const struct completions_item *earlier,
+                   const struct completions_item *retry)
+{
+    const struct attempts_key earlier_key = attempts_key_of(&earlier->occurrence, 0),
+                              key = attempts_key_of(&retry->occurrence, 0);
+    const struct run_request *request = retry->is_summary ? placement_find_request(jobs, &key) : NULL;
+    for (size_t i = 0; request && i < request->target_count; i++)
+        if (!placement_allows(jobs, &earlier_key, &request->targets[i]))
+            return false;
+    return true;
 }
 
 const struct completions_item *retried_task_find(const struct completions_view *view, size_t index)
 {
     const struct completions_item *retry = view->items[index], *first = NULL;
     const struct upstream_key key = {.root = retry->result.root};
-    if (!is_retry(retry))
+    if (!view->is_per_node || !is_retry(retry))
         return NULL;
     for (size_t i = 0; i < view->count; i++) {
         const struct completions_item *item = view->items[i];
-        if (!upstream_has_key(&item->result, &key) || item->result.ended_ms >= retry->result.ended_ms ||
+        if (item->is_summary != retry->is_summary || !upstream_has_key(&item->result, &key) ||
+            item->result.ended_ms >= retry->result.ended_ms ||
             !node_id_equal(&item->occurrence.target, &retry->occurrence.target) ||
             strcmp(item->occurrence.job, retry->occurrence.job) != 0)
             continue;
-        if (item->result.status == LEDGER_OK && is_retry(item))
+        if (item->result.status == LEDGER_OK && is_retry(item) && covers(view->jobs, item, retry))
             return NULL;
         if (item->result.status != LEDGER_OK && (!first || item->result.ended_ms < first->result.ended_ms))
             first = item;
@@ -32,17 +49,17 @@ const struct completions_item *retried_task_find(const struct completions_view *
     return first;
 }
 
-const struct upstream_result *retried_task_origin(const struct upstream_trigger *of,
-                                                  const struct completions_view *view, size_t index)
+const struct completions_item *retried_task_origin(const struct upstream_trigger *of,
+                                                   const struct completions_view *view, size_t index)
 {
     const struct completions_item *repeated =
         of->trigger->outcome == DEFINITION_OUTCOME_OK ? retried_task_find(view, index) : NULL;
-    return repeated ? &repeated->result : &view->results[index];
+    return repeated ? repeated : view->items[index];
 }
 
 bool retried_task_has_triggered(const struct job *job, uint16_t trigger, const struct completions_item *item)
 {
-    for (size_t i = 0; is_retry(item) && i < job->attempts.count; i++) {
+    for (size_t i = 0; job->spec.is_per_node && is_retry(item) && i < job->attempts.count; i++) {
         const struct attempts_row *row = &job->attempts.items[i];
         if (row->key.trigger == trigger && row->attempt_count &&
             upstream_has_key(&item->result, &(struct upstream_key){.root = row->root}) &&

@@ -13,6 +13,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/retried_task.h"
+#include "node/core/triggers/sources/targeted_chain.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
@@ -32,7 +33,7 @@ static bool find_cause(const struct upstream_trigger *of, const struct completio
                 continue;
         }
         if (completions_find(of, view, i, ret) && hash_equal(&ret->cause, wanted)) {
-            ret->root = upstream_key_of(of, &view->results[ret->chosen[0]]).root;
+            ret->root = targeted_chain_root(of, view, ret->chosen, ret->count);
             return true;
         }
     }

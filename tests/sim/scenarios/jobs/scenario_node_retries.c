@@ -1,9 +1,11 @@
-// scenario_node_retries.c - `katydid retry` of one node's task, and the jobs on every node that follow it.
+// scenario_node_retries.c - retries and manual runs on some nodes, and the jobs on every node that follow
+// them.
 #include "crdt/hlc_stamp.h"
 #include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/unit/support/support_trust.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static const char *const DUMP[] = {"main/dump"}, *const PACK[] = {"main/pack"}, *const SEAL[] = {"main/seal"};
@@ -11,52 +13,93 @@ static const struct definition_trigger AFTER_DUMP = {.kind = DEFINITION_AFTER, .
 static const struct definition_trigger AFTER_PACK = {.kind = DEFINITION_AFTER, .jobs = PACK, .job_count = 1};
 static const struct definition_trigger AFTER_SEAL = {.kind = DEFINITION_AFTER, .jobs = SEAL, .job_count = 1};
 
-static void define_dump(struct sim *sim, const char *work)
+enum { NODE_COUNT = 3, SECOND = 1 << 1, THIRD = 1 << 2 }; // sets of nodes have one bit per node
+
+static void define_dump_without(struct sim *sim, const char *not_node, const char *work)
 {
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
                                                      .every_ms = HOURS(24),
                                                      .spread = DEFINITION_SPREAD_ALL,
+                                                     .not_node = not_node,
                                                      .work = {work}});
     sim_run(sim, SECONDS(2));
 }
 
-// Runs the chain dump, pack, seal, ship at midnight. `dump` fails on the second of three nodes.
+static void define_dump(struct sim *sim, const char *work)
+{
+    define_dump_without(sim, NULL, work);
+}
+
+static void define_step(struct sim *sim, const char *name, const struct definition_trigger *after,
+                        const char *not_node)
+{
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = name,
+                                                     .waits = after,
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .not_node = not_node,
+                                                     .expect_within_ms = MINUTES(1)});
+}
+
+// Defines the chain dump, pack, seal, ship, which is due at midnight. Only `ship` runs on a single node.
+static struct sim *define_chain(const char *work)
+{
+    struct sim *sim = scenario_begin(1, NODE_COUNT, "2026-09-21 23:50:00");
+    define_dump(sim, work);
+    define_step(sim, "pack", &AFTER_DUMP, NULL);
+    define_step(sim, "seal", &AFTER_PACK, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_SEAL});
+    sim_run(sim, SECONDS(2));
+    return sim;
+}
+
+// Runs the chain at midnight. `dump` fails on the second node.
 static struct sim *begin(void)
 {
-    struct sim *sim = scenario_begin(1, 3, "2026-09-21 23:58:20");
-    const struct sim_job steps[] = {{.name = "pack",
-                                     .waits = &AFTER_DUMP,
-                                     .spread = DEFINITION_SPREAD_ALL,
-                                     .expect_within_ms = MINUTES(1)},
-                                    {.name = "seal", .waits = &AFTER_PACK, .spread = DEFINITION_SPREAD_ALL},
-                                    {.name = "ship", .waits = &AFTER_SEAL}};
-    define_dump(sim, "failing-node=2");
-    for (size_t i = 0; i < COUNT_OF(steps); i++)
-        scenario_define(sim->nodes[0], &steps[i]);
+    struct sim *sim = define_chain("failing-node=2");
     scenario_until(sim, "2026-09-22 00:01:00");
     assert_int_equal(scenario_starts(sim, "seal"), 2);
     return sim;
 }
 
-static void retry_dump(struct sim *sim)
+static int by_id(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct node_id));
+}
+
+// Runs `dump` on a set of nodes, as a retry of the run due at `root_ms` unless that is 0.
+static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
 {
     const struct job *job = jobs_find(&sim->nodes[0]->core->jobs, "main/dump");
     const int64_t wall_ms = sim_wall_ms(sim);
+    struct node_id targets[NODE_COUNT] = {0};
     struct run_request request = {.action = RUN_REQUEST_RUN,
                                   .namespace_name = "main",
                                   .name = "dump",
                                   .incarnation = job->incarnation,
-                                  .targets = &sim->nodes[1]->core->self.id,
-                                  .target_count = 1,
+                                  .targets = targets,
                                   .not_before_ms = wall_ms,
                                   .not_after_ms = wall_ms + (int64_t)MINUTES(5),
                                   .stamp = stamp_of_wall_ms(wall_ms),
                                   .authority_number = 1,
-                                  .root.time_ms = scenario_time("2026-09-22 00:00:00")};
+                                  .root.time_ms = root_ms};
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        if (nodes >> i & 1)
+            targets[request.target_count++] = sim->nodes[i]->core->self.id;
+    qsort(targets, request.target_count, sizeof *targets, by_id);
     struct sim_record record = {0};
     record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);
     assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
     sim_run(sim, SECONDS(30));
+}
+
+static void retry_dump_on(struct sim *sim, unsigned nodes)
+{
+    request_dump(sim, nodes, scenario_time("2026-09-22 00:00:00"));
+}
+
+static void retry_dump(struct sim *sim)
+{
+    retry_dump_on(sim, SECOND);
 }
 
 static void restart(struct sim_node *node)
@@ -66,28 +109,43 @@ static void restart(struct sim_node *node)
     sim_run(node->sim, SECONDS(30));
 }
 
-static void find_pack(const struct control_reply *reply, void *context)
+static void refuse_findings(const struct control_reply *reply, void *context)
 {
+    (void)context;
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
-        *(bool *)context |= strcmp(reply->is.status.findings[i].subject, "main/pack") == 0;
+        if (strstr(reply->is.status.findings[i].subject, "main/"))
+            fail_msg("status reports %s", reply->is.status.findings[i].subject);
 }
 
-static void assert_pack_in_status(struct sim *sim, bool is_expected)
+static void refuse_unfinished(const struct control_reply *reply, void *context)
 {
-    for (size_t i = 0; i < sim->node_count; i++) {
-        bool is_found = false;
-        scenario_request(sim->nodes[i],
-                         &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""}, find_pack,
-                         &is_found);
-        assert_int_equal(is_found, is_expected);
+    (void)context;
+    if (reply->kind == CONTROL_REPLY_RUN &&
+        (reply->is.run.status == LEDGER_OPEN || reply->is.run.status == LEDGER_MISSED))
+        fail_msg("a run of %s is %s", reply->is.run.job, ledger_status_text(reply->is.run.status));
+}
+
+// Asserts the numbers of starts, and that nothing is left waiting once the grace has passed.
+static void assert_finished(struct sim *sim, size_t pack_count, size_t seal_count, size_t ship_count)
+{
+    for (int pass = 0; pass < 2; pass++) {
+        assert_int_equal(scenario_starts(sim, "pack"), pack_count);
+        assert_int_equal(scenario_starts(sim, "seal"), seal_count);
+        assert_int_equal(scenario_starts(sim, "ship"), ship_count);
+        sim_run(sim, MINUTES(2));
     }
-}
-
-static void assert_ran_once(const struct sim *sim)
-{
-    assert_int_equal(scenario_starts(sim, "pack"), 3);
-    assert_int_equal(scenario_starts(sim, "seal"), 3);
-    assert_int_equal(scenario_starts(sim, "ship"), 1);
+    for (size_t i = 0; i < sim->node_count; i++)
+        scenario_request(sim->nodes[i],
+                         &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                         refuse_findings, NULL);
+    scenario_request(
+        sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack", .run = "", .limit = 20},
+        refuse_unfinished, NULL);
+    scenario_request(
+        sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/seal", .run = "", .limit = 20},
+        refuse_unfinished, NULL);
 }
 
 static void retried_task_completes_the_downstream_run(void **state)
@@ -102,11 +160,9 @@ static void retried_task_completes_the_downstream_run(void **state)
         define_dump(sim, NULL);
         assert_int_equal(scenario_starts(sim, "ship"), 0);
         retry_dump(sim);
-        assert_ran_once(sim);
+        assert_finished(sim, 3, 3, 1);
         restart(sim->nodes[1]);
-        sim_run(sim, MINUTES(3));
-        assert_ran_once(sim);
-        assert_pack_in_status(sim, false);
+        assert_finished(sim, 3, 3, 1);
         scenario_end(sim);
     }
 }
@@ -120,22 +176,179 @@ static void restart_after_a_late_retry_repeats_nothing(void **state)
     scenario_until(sim, "2026-09-22 03:00:00");
     retry_dump(sim);
     restart(sim->nodes[1]);
-    sim_run(sim, MINUTES(3));
-    assert_ran_once(sim);
+    assert_finished(sim, 3, 3, 1);
     scenario_end(sim);
 }
 
-// The second retry repeats a task that has succeeded, and so starts a run of `pack` on one node alone.
-static void run_that_waits_for_nodes_without_a_record_is_in_status(void **state)
+static void retry_after_the_failure_is_forgotten_finishes_the_chain(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    define_dump(sim, NULL);
+    scenario_until(sim, "2026-09-22 03:00:00");
+    restart(sim->nodes[1]);
+    retry_dump(sim);
+    assert_finished(sim, 3, 3, 1);
+    scenario_end(sim);
+}
+
+static void repeated_retry_runs_the_chain_on_its_node(void **state)
 {
     (void)state;
     struct sim *sim = begin();
     define_dump(sim, NULL);
     retry_dump(sim);
     retry_dump(sim);
-    assert_int_equal(scenario_starts(sim, "pack"), 4);
+    assert_finished(sim, 4, 4, 2);
+    scenario_end(sim);
+}
+
+static void retry_with_any_outcome_runs_the_chain_on_its_node(void **state)
+{
+    (void)state;
+    static const struct definition_trigger after = {
+        .kind = DEFINITION_AFTER, .jobs = DUMP, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
+    struct sim *sim = define_chain("failing-node=2");
+    define_step(sim, "pack", &after, NULL);
+    scenario_until(sim, "2026-09-22 00:01:00");
+    define_dump(sim, NULL);
+    retry_dump(sim);
+    assert_finished(sim, 4, 4, 2);
+    scenario_end(sim);
+}
+
+// The request expires after a day, and the runs must not start to wait for the other nodes then.
+static void manual_run_on_one_node_passes_patterns_and_joins(void **state)
+{
+    (void)state;
+    static const char *const pattern[] = {"main/du*"}, *const both[] = {"main/dump", "main/pack"};
+    static const struct definition_trigger after = {.kind = DEFINITION_AFTER,
+                                                    .jobs = pattern,
+                                                    .job_count = 1},
+                                           join = {.kind = DEFINITION_AFTER,
+                                                   .jobs = both,
+                                                   .job_count = 2,
+                                                   .all = true};
+    struct sim *sim = define_chain(NULL);
+    define_step(sim, "pack", &after, NULL);
+    define_step(sim, "seal", &join, NULL);
+    sim_run(sim, SECONDS(2));
+    request_dump(sim, SECOND, 0);
+    assert_finished(sim, 1, 1, 1);
+    scenario_until(sim, "2026-09-23 00:10:00");
+    assert_finished(sim, 7, 7, 3);
+    scenario_end(sim);
+}
+
+static void chain_waits_for_every_requested_node(void **state)
+{
+    (void)state;
+    struct sim *sim = define_chain(NULL);
+    scenario_partition(sim, THIRD, THIRD - 1);
+    request_dump(sim, SECOND | THIRD, 0);
+    assert_int_equal(scenario_starts(sim, "seal"), 1);
+    assert_int_equal(scenario_starts(sim, "ship"), 0);
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(1));
+    assert_finished(sim, 2, 2, 1);
+    scenario_end(sim);
+}
+
+// Every node follows `ship`, so the run of `wipe` waits for the offline one.
+static void single_job_ends_the_limit_to_requested_nodes(void **state)
+{
+    (void)state;
+    static const char *const ship[] = {"main/ship"}, *const wipe[] = {"main/wipe"};
+    static const struct definition_trigger after_ship = {.kind = DEFINITION_AFTER,
+                                                         .jobs = ship,
+                                                         .job_count = 1},
+                                           after_wipe = {
+                                               .kind = DEFINITION_AFTER, .jobs = wipe, .job_count = 1};
+    struct sim *sim = define_chain(NULL);
+    define_step(sim, "wipe", &after_ship, NULL);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "last", .waits = &after_wipe});
+    sim_run(sim, SECONDS(2));
+    sim_node_kill(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    request_dump(sim, SECOND, 0);
+    assert_int_equal(scenario_starts(sim, "wipe"), 2);
+    assert_int_equal(scenario_starts(sim, "last"), 0);
+    sim_node_start(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "wipe"), 3);
+    assert_int_equal(scenario_starts(sim, "last"), 1);
+    scenario_end(sim);
+}
+
+// `dump` does not run on the first node, which follows its summaries. `pack` does not run on `not_node`.
+static struct sim *begin_on_other_nodes(const char *work, const char *not_node)
+{
+    struct sim *sim = define_chain(NULL);
+    define_dump_without(sim, "n1", work);
+    define_step(sim, "pack", &AFTER_DUMP, not_node);
+    scenario_until(sim, "2026-09-22 00:03:00");
+    scenario_request(
+        sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/seal", .run = "", .limit = 20},
+        refuse_unfinished, NULL);
+    define_dump_without(sim, "n1", NULL);
+    return sim;
+}
+
+static void retry_finishes_a_chain_on_other_nodes(void **state)
+{
+    (void)state;
+    for (size_t is_left_out = 0; is_left_out < 2; is_left_out++) {
+        struct sim *sim = begin_on_other_nodes("failing-node=2", is_left_out ? "n2" : NULL);
+        assert_int_equal(scenario_starts(sim, "seal"), 1);
+        retry_dump(sim);
+        assert_finished(sim, 3 - is_left_out, 3, 1);
+        retry_dump(sim);
+        assert_finished(sim, 5 - 2 * is_left_out, 5, 2);
+        scenario_end(sim);
+    }
+}
+
+static void separate_retries_finish_a_chain_on_other_nodes(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_on_other_nodes("exit=1", NULL);
+    retry_dump_on(sim, SECOND);
+    assert_int_equal(scenario_starts(sim, "ship"), 0);
+    retry_dump_on(sim, THIRD);
+    assert_finished(sim, 3, 3, 1);
+    scenario_end(sim);
+}
+
+static void find_pack(const struct control_reply *reply, void *context)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++) {
+        const struct control_problem *finding = &reply->is.status.findings[i];
+        const struct reason expected = reason_make(REASON_OVERDUE_TASK_ABSENT, "n2");
+        if (strcmp(finding->subject, "main/pack") == 0)
+            *(bool *)context |=
+                strstr(reason_text(finding->text).text, reason_text(expected.packed).text) != NULL;
+    }
+}
+
+static void overdue_run_names_the_node_that_it_waits_for(void **state)
+{
+    (void)state;
+    struct sim *sim = define_chain(NULL);
+    bool is_named = false;
+    scenario_until(sim, "2026-09-22 00:01:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
+                                                     .every_ms = HOURS(24),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .retry_times = 1,
+                                                     .retry_delay_ms = MINUTES(10),
+                                                     .work = {"failing-node=2"}});
+    sim_run(sim, SECONDS(2));
+    request_dump(sim, SECOND | THIRD, 0);
     sim_run(sim, MINUTES(2));
-    assert_pack_in_status(sim, true);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_pack, &is_named);
+    assert_true(is_named);
     scenario_end(sim);
 }
 
@@ -144,7 +357,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retried_task_completes_the_downstream_run),
         cmocka_unit_test(restart_after_a_late_retry_repeats_nothing),
-        cmocka_unit_test(run_that_waits_for_nodes_without_a_record_is_in_status),
+        cmocka_unit_test(retry_after_the_failure_is_forgotten_finishes_the_chain),
+        cmocka_unit_test(repeated_retry_runs_the_chain_on_its_node),
+        cmocka_unit_test(retry_with_any_outcome_runs_the_chain_on_its_node),
+        cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
+        cmocka_unit_test(chain_waits_for_every_requested_node),
+        cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
+        cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),
+        cmocka_unit_test(separate_retries_finish_a_chain_on_other_nodes),
+        cmocka_unit_test(overdue_run_names_the_node_that_it_waits_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

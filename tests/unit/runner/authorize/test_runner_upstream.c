@@ -22,7 +22,8 @@ enum { RATE = 10 };
 
 static const char *const UP[] = {"main/up"}, *const BOTH[] = {"main/up", "main/other"};
 
-static struct frame_start define(struct support_runner *runner, const char *const *jobs, size_t count)
+static struct frame_start define_spread(struct support_runner *runner, const char *const *jobs, size_t count,
+                                        enum definition_spread spread)
 {
     for (size_t i = 0; i < count; i++)
         (void)support_attack_define_plain(runner, name_short_job(jobs[i]));
@@ -32,10 +33,17 @@ static struct frame_start define(struct support_runner *runner, const char *cons
         support_runner_definition(runner, "down", "echo $KATYDID_CAUSE $KATYDID_UPSTREAM_JOB");
     definition.triggers = &trigger;
     definition.rate = RATE;
+    definition.spread = spread;
     struct frame_start start = support_attack_define(runner, &definition);
     start.due_ms = 0;
     start.cause = FRAME_UPSTREAM;
+    start.targeted = spread == DEFINITION_SPREAD_ALL;
     return start;
+}
+
+static struct frame_start define(struct support_runner *runner, const char *const *jobs, size_t count)
+{
+    return define_spread(runner, jobs, count, DEFINITION_SPREAD_ONE);
 }
 
 static struct ledger_result result_of(const char *job, int64_t due_ms, enum ledger_status status)
@@ -269,6 +277,80 @@ static void result_of_a_node_that_may_not_run_the_job_is_denied(void **state)
     support_attack_started(runner, &start);
 }
 
+// Returns the successful result of a retry of `failed`.
+static struct ledger_result retry_of(const struct ledger_result *failed)
+{
+    struct ledger_result retry = result_of("main/up", failed->occurrence.due_ms, LEDGER_OK);
+    retry.occurrence = (struct ledger_occurrence){.job = "main/up",
+                                                  .incarnation = 1,
+                                                  .trigger = OCCURRENCE_RUN_REQUEST,
+                                                  .target = failed->occurrence.target,
+                                                  .cause = {{9}}};
+    retry.root.time_ms = failed->occurrence.due_ms;
+    return retry;
+}
+
+// Sends both records as the proof for a start with the cause of `repeated`.
+static void prove_retry(struct support_runner *runner, struct frame_start *start,
+                        const struct ledger_result *retry, const struct ledger_result *repeated)
+{
+    start->cause_record = occurrence_id_of_run(&repeated->occurrence).hash;
+    assert_true(send_proof(runner, &runner->node, retry, &start->cause_record, 0));
+    assert_true(send_proof(runner, &runner->node, repeated, &start->cause_record, 1));
+}
+
+static void forged_repeated_task_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_spread(runner, UP, 1, DEFINITION_SPREAD_ALL);
+    struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED);
+    failed.occurrence.target = node_id_of(&runner->node.key);
+    const struct ledger_result retry = retry_of(&failed);
+    struct ledger_result forged[] = {failed, failed, failed, failed};
+    strcpy(forged[0].occurrence.job, "main/other");
+    forged[1].occurrence.due_ms--; // another root
+    forged[2].status = LEDGER_OK;
+    forged[2].exit_code = 0;
+    forged[3].occurrence.target = (struct node_id){{0}}; // not a task
+    for (size_t i = 0; i < COUNT_OF(forged); i++) {
+        prove_retry(runner, &start, &retry, &forged[i]);
+        support_attack_denied(runner, &start, 4, "a different run");
+    }
+    forged[3].occurrence.target = (struct node_id){{1, 2, 3, 4, 5, 6, 7, 8}};
+    assert_false(send_proof(runner, &runner->node, &forged[3], &start.cause_record, 1));
+    const struct envelope_signer stranger = support_signer(&runner->trust.fleet, 99);
+    assert_false(send_proof(runner, &stranger, &failed, &start.cause_record, 1));
+    support_attack_denied(runner, &start, 4, "a different run");
+    prove_retry(runner, &start, &retry, &failed);
+    support_attack_started(runner, &start);
+}
+
+static void single_job_does_not_take_the_cause_of_a_repeated_run(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED),
+                               retry = retry_of(&failed);
+    prove_retry(runner, &start, &retry, &failed);
+    support_attack_denied(runner, &start, 4, "a different run");
+}
+
+static void repeated_summary_needs_a_signer_that_may_run_the_job(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_spread(runner, UP, 1, DEFINITION_SPREAD_ALL);
+    struct ledger_result failed = result_of("main/up", support_runner_due(), LEDGER_FAILED),
+                         retry = retry_of(&failed);
+    failed.is_summary = retry.is_summary = true;
+    retry.definition = move_upstream(runner, 2, "", 0);
+    failed.definition = move_upstream(runner, 3, "elsewhere", support_runner_due());
+    prove_retry(runner, &start, &retry, &failed);
+    support_attack_denied(runner, &start, 4, "no known definition lets it run");
+    failed.definition = retry.definition;
+    prove_retry(runner, &start, &retry, &failed);
+    support_attack_started(runner, &start);
+}
+
 static void result_of_a_deleted_job_needs_its_definition(void **state)
 {
     struct support_runner *runner = *state;
@@ -344,6 +426,9 @@ int main(int argc, char **argv)
         TEST(surplus_result_does_not_reach_the_command),
         TEST(same_result_starts_the_job_once),
         TEST(result_of_a_node_that_may_not_run_the_job_is_denied),
+        TEST(forged_repeated_task_is_denied),
+        TEST(single_job_does_not_take_the_cause_of_a_repeated_run),
+        TEST(repeated_summary_needs_a_signer_that_may_run_the_job),
         TEST(result_of_a_deleted_job_needs_its_definition),
         TEST(fan_in_needs_all_upstream_results),
         TEST(dependent_starts_are_rate_limited_per_hour),
