@@ -109,6 +109,17 @@ static void restart(struct sim_node *node)
     sim_run(node->sim, SECONDS(30));
 }
 
+// Keeps all nodes off until the given time, which is faster than simulating them.
+static void restart_all_at(struct sim *sim, const char *time)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_kill(sim->nodes[i]);
+    scenario_until(sim, time);
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+}
+
 static void refuse_findings(const struct control_reply *reply, void *context)
 {
     (void)context;
@@ -185,8 +196,7 @@ static void retry_after_the_failure_is_forgotten_finishes_the_chain(void **state
     (void)state;
     struct sim *sim = begin();
     define_dump(sim, NULL);
-    scenario_until(sim, "2026-09-22 03:00:00");
-    restart(sim->nodes[1]);
+    restart_all_at(sim, "2026-09-22 03:00:00");
     retry_dump(sim);
     assert_finished(sim, 3, 3, 1);
     scenario_end(sim);
@@ -235,6 +245,8 @@ static void manual_run_on_one_node_passes_patterns_and_joins(void **state)
     sim_run(sim, SECONDS(2));
     request_dump(sim, SECOND, 0);
     assert_finished(sim, 1, 1, 1);
+    scenario_until(sim, "2026-09-22 00:01:00");
+    restart_all_at(sim, "2026-09-22 23:50:00");
     scenario_until(sim, "2026-09-23 00:10:00");
     assert_finished(sim, 7, 7, 3);
     scenario_end(sim);
@@ -324,27 +336,24 @@ static void find_pack(const struct control_reply *reply, void *context)
 {
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++) {
         const struct control_problem *finding = &reply->is.status.findings[i];
-        const struct reason expected = reason_make(REASON_OVERDUE_TASK_ABSENT, "n2");
+        const struct reason expected = reason_make(REASON_OVERDUE_TASK_ABSENT, "n1");
         if (strcmp(finding->subject, "main/pack") == 0)
             *(bool *)context |=
                 strstr(reason_text(finding->text).text, reason_text(expected.packed).text) != NULL;
     }
 }
 
+// The first node completes the original run, and the restarted second one starts a new run that waits for it.
 static void overdue_run_names_the_node_that_it_waits_for(void **state)
 {
     (void)state;
-    struct sim *sim = define_chain(NULL);
+    struct sim *sim = begin_on_other_nodes("failing-node=2", NULL);
     bool is_named = false;
-    scenario_until(sim, "2026-09-22 00:01:00");
-    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
-                                                     .every_ms = HOURS(24),
-                                                     .spread = DEFINITION_SPREAD_ALL,
-                                                     .retry_times = 1,
-                                                     .retry_delay_ms = MINUTES(10),
-                                                     .work = {"failing-node=2"}});
-    sim_run(sim, SECONDS(2));
-    request_dump(sim, SECOND | THIRD, 0);
+    scenario_until(sim, "2026-09-22 02:10:00");
+    restart(sim->nodes[1]);
+    retry_dump(sim);
+    assert_int_equal(scenario_starts(sim, "seal"), 3);
+    assert_int_equal(scenario_starts(sim, "ship"), 0);
     sim_run(sim, MINUTES(2));
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
                      find_pack, &is_named);
