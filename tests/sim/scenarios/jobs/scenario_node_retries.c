@@ -191,14 +191,27 @@ static void restart_after_a_late_retry_repeats_nothing(void **state)
     scenario_end(sim);
 }
 
+static void count_runs(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && !reply->is.run.is_task &&
+                        reply->is.run.root.time_ms == scenario_time("2026-09-22 00:00:00");
+}
+
 static void retry_after_the_failure_is_forgotten_finishes_the_chain(void **state)
 {
     (void)state;
     struct sim *sim = begin();
     define_dump(sim, NULL);
-    restart_all_at(sim, "2026-09-22 03:00:00");
+    size_t run_count = 0;
+    restart_all_at(sim, "2026-09-22 23:50:00");
+    scenario_until(sim, "2026-09-23 01:10:00");
     retry_dump(sim);
-    assert_finished(sim, 3, 3, 1);
+    assert_finished(sim, 6, 6, 2);
+    scenario_request(
+        sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack", .run = "", .limit = 20},
+        count_runs, &run_count);
+    assert_int_equal(run_count, 2);
     scenario_end(sim);
 }
 
@@ -336,24 +349,28 @@ static void find_pack(const struct control_reply *reply, void *context)
 {
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++) {
         const struct control_problem *finding = &reply->is.status.findings[i];
-        const struct reason expected = reason_make(REASON_OVERDUE_TASK_ABSENT, "n1");
+        const struct reason expected = reason_make(REASON_OVERDUE_TASK_ABSENT, "n2");
         if (strcmp(finding->subject, "main/pack") == 0)
             *(bool *)context |=
                 strstr(reason_text(finding->text).text, reason_text(expected.packed).text) != NULL;
     }
 }
 
-// The first node completes the original run, and the restarted second one starts a new run that waits for it.
+// The second node's task of `dump` waits for its next attempt, so that node has no record of the run of
+// `pack`.
 static void overdue_run_names_the_node_that_it_waits_for(void **state)
 {
     (void)state;
-    struct sim *sim = begin_on_other_nodes("failing-node=2", NULL);
+    struct sim *sim = define_chain(NULL);
     bool is_named = false;
-    scenario_until(sim, "2026-09-22 02:10:00");
-    restart(sim->nodes[1]);
-    retry_dump(sim);
-    assert_int_equal(scenario_starts(sim, "seal"), 3);
-    assert_int_equal(scenario_starts(sim, "ship"), 0);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
+                                                     .every_ms = HOURS(24),
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .retry_times = 1,
+                                                     .retry_delay_ms = MINUTES(10),
+                                                     .work = {"failing-node=2"}});
+    sim_run(sim, SECONDS(2));
+    request_dump(sim, SECOND | THIRD, 0);
     sim_run(sim, MINUTES(2));
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
                      find_pack, &is_named);
