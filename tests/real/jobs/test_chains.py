@@ -243,6 +243,10 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         fleet.wait_until(lambda: runs("down") == runs("both") == ["skipped"], 20, "the other nodes have finished")
         self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
         self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
+        failed = node.ask("runs", "up", "--failed")["items"][0]
+        failed = next(task["run"] for task in failed["parts"] if task["node"] == "bert")
+        node.run("retry", failed, "--chain")  # a second retry opens new runs, and must not report the finished ones
+        self.assertEqual([runs(job) for job in ("down", "last")], [["ok", "ok"]] * 2)
 
     def test_chain_on_other_nodes_finishes_after_a_retry_and_a_run_on_one_node(self):
         node, each = self.nodes[0], ("--spread", "all")

@@ -28,8 +28,9 @@ struct step { // a run that the chain has triggered
     // After a retry, a per-node job completes its earlier run with this root, which has another cause.
     // Otherwise zero.
     struct ledger_root resumed;
-    uint64_t
-        resume_ms; // monotonic time until which `skipped` may be that run's outcome from before the retry
+    int64_t retried_ms; // wall time of the retry
+    // Monotonic time until which `skipped` may be that run's outcome from before the retry
+    uint64_t resume_ms;
     bool has_ended;
 };
 
@@ -86,6 +87,12 @@ static void report_run(struct chain *chain, const struct control_run *row)
     fflush(stdout);
 }
 
+// Returns false for a run that had ended for good before the retry at wall time `retried_ms`.
+static bool is_resumable(const struct control_run *row, int64_t retried_ms)
+{
+    return row->status == LEDGER_OPEN || row->status == LEDGER_SKIPPED || row->ended_ms >= retried_ms;
+}
+
 // Finds the history row of a step. The row is valid until the next request.
 static bool find_row(struct client *client, const struct step *step, struct control_run *ret_row)
 {
@@ -96,9 +103,9 @@ static bool find_row(struct client *client, const struct step *step, struct cont
                             .kind = CONTROL_RUNS, .job = occurrence->job, .limit = ROW_COUNT_MAX});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        const bool is_resumed = !ledger_root_is_zero(&step->resumed) &&
-                                row->root.time_ms == step->resumed.time_ms &&
-                                hash_equal(&row->root.cause, &step->resumed.cause);
+        const bool is_resumed =
+            !ledger_root_is_zero(&step->resumed) && row->root.time_ms == step->resumed.time_ms &&
+            hash_equal(&row->root.cause, &step->resumed.cause) && is_resumable(row, step->retried_ms);
         if (is_found || row->is_task || row->trigger != occurrence->trigger ||
             !(is_resumed || hash_equal(&row->cause, &occurrence->cause)))
             continue;
@@ -136,8 +143,7 @@ static struct print_text check_join(struct chain *chain, const struct upstream_r
             return print_format("not started: it waits for %s", name_short_job(upstream.items[i].job));
     if (!find_row(chain->client, step, &row) || row.due_ms >= listed_ms)
         return (struct print_text){""};
-    if (query->definition->spread == DEFINITION_SPREAD_ALL &&
-        (row.status == LEDGER_OPEN || row.status == LEDGER_SKIPPED || row.ended_ms >= listed_ms)) {
+    if (query->definition->spread == DEFINITION_SPREAD_ALL && is_resumable(&row, listed_ms)) {
         step->resume_ms = clock_now_ms() + RESUME_MS; // a skipped task still starts
         return (struct print_text){""};
     }
@@ -178,6 +184,7 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
     if (chain->is_retry && !trigger->all && definition->spread == DEFINITION_SPREAD_ALL &&
         trigger->outcome == DEFINITION_OUTCOME_OK) {
         step.resumed = ended->root;
+        step.retried_ms = ended->first_ms;
         step.resume_ms = clock_now_ms() + RESUME_MS;
     }
     *note = trigger->all ? check_join(chain, &query, ended->first_ms, &step) : (struct print_text){""};
