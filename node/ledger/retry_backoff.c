@@ -16,6 +16,12 @@ uint32_t retry_attempts_max(const struct definition *definition)
     return 1 + definition->retry_times + RETRY_RERUN_COUNT_MAX;
 }
 
+bool retry_applies(const struct definition *definition, const struct node_id *target)
+{
+    return !node_id_is_zero(target) ||
+           !(definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ALL);
+}
+
 bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
                      int64_t ended_ms)
 {
@@ -102,12 +108,11 @@ bool retry_find(const struct definition *definition, const struct attempts_row *
     if (!ended)
         return find_orphan_retry(definition, due, ret);
     const struct attempt *open = attempts_open_above(due, ended->number);
-    // A fan-out run is never retried as a whole; only its tasks are
-    bool is_fanout = definition->fanout.kind && node_id_is_zero(&due->key.target);
     // A retry that is already assigned to a node goes ahead, even if the failure is older than
-    // definition->retry_since.
+    // definition->retry_since or an edit has since spread the job over all nodes.
+    bool applies = retry_applies(definition, &due->key.target) || (open && !definition->fanout.kind);
     int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;
-    bool is_wanted = !is_fanout && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
+    bool is_wanted = applies && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
     if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))
         return false;
     int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;

@@ -22,6 +22,9 @@ struct retry {
 
 // Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
 uint32_t retry_attempts_max(const struct definition *definition);
+// Returns false for a run that consists of several tasks, which is never retried as a whole, only task by
+// task. `target` is that of the occurrence.
+bool retry_applies(const struct definition *definition, const struct node_id *target);
 // Returns true if an attempt that ended with `status` at wall time `ended_ms` should be retried.
 bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
                      int64_t ended_ms);

@@ -1,7 +1,7 @@
 #include "node/ledger/run_outcome.h"
 
+#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_display_rows.h"
-#include "node/ledger/retry_backoff.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 
@@ -10,24 +10,31 @@
 // A retry is claimed as soon as the owner has the failed result, which may have been written on another node.
 enum { RETRY_CLAIM_MS = 5000 };
 
-// A run that consists of several tasks is never retried as a whole, only task by task.
-static bool can_retry(const struct definition *definition, const struct node_id *target)
+static bool is_retried(const struct definition *definition, const struct node_id *target, uint32_t attempt,
+                       enum ledger_status status, int64_t ended_ms)
 {
-    bool has_tasks = definition && (definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ALL);
-    return definition && !(has_tasks && node_id_is_zero(target));
+    return definition && retry_applies(definition, target) &&
+           retry_is_wanted(definition, attempt, status, ended_ms);
 }
 
 bool run_result_is_final(const struct definition *definition, const struct ledger_result *result)
 {
-    return !can_retry(definition, &result->occurrence.target) ||
-           !retry_is_wanted(definition, MAX_OF(result->attempt, 1U), result->status, result->ended_ms);
+    return !is_retried(definition, &result->occurrence.target, MAX_OF(result->attempt, 1U), result->status,
+                       result->ended_ms);
+}
+
+bool run_task_may_be_open(const struct attempts_row *row)
+{
+    return row->status != LEDGER_OK && row->skip == LEDGER_OPEN;
 }
 
 struct run_task run_task_of_attempts(const struct definition *definition, const struct attempts_row *row)
 {
-    struct retry retry;
-    bool is_retrying = definition && retry_find(definition, row, &retry);
-    return (struct run_task){.status = is_retrying ? LEDGER_OPEN : row->status, .is_retrying = is_retrying};
+    struct retry retry = {0};
+    if (definition && retry_find(definition, row, &retry))
+        return (struct run_task){.is_retrying = true, .next = retry};
+    return (struct run_task){.status = row->status,
+                             .next.open = row->status == LEDGER_OPEN ? attempts_open_attempt(row) : NULL};
 }
 
 struct run_task run_task_of_history(const struct definition *definition, const struct history_item *row,
@@ -39,15 +46,25 @@ struct run_task run_task_of_history(const struct definition *definition, const s
     const struct history_run *last = &row->runs[row->run_count - 1];
     if (history_has_open_attempt(row))
         return (struct run_task){.is_retrying = last->attempt > 1};
-    bool is_retrying = can_retry(definition, &row->key.target) &&
-                       retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
-                       llabs(now_ms - last->ended_ms) < RETRY_CLAIM_MS;
+    bool is_retrying =
+        is_retried(definition, &row->key.target, last->attempt, last->status, last->ended_ms) &&
+        llabs(now_ms - last->ended_ms) < RETRY_CLAIM_MS;
     return (struct run_task){.status = is_retrying ? LEDGER_OPEN : status, .is_retrying = is_retrying};
 }
 
 enum ledger_status run_status_of_reply(const struct control_run *row)
 {
     return row->is_retrying ? LEDGER_OPEN : row->status;
+}
+
+bool run_reply_is_retrying(const struct control_run *row)
+{
+    return row->is_retrying && (row->status != LEDGER_OPEN || !row->started_ms);
+}
+
+const char *run_text_of_reply(const struct control_run *row)
+{
+    return run_reply_is_retrying(row) ? "retrying" : ledger_status_text(row->status);
 }
 
 bool run_task_has_failed(enum ledger_status status)

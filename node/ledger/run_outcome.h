@@ -8,6 +8,7 @@
 #ifndef NODE_LEDGER_RUN_OUTCOME_H
 #define NODE_LEDGER_RUN_OUTCOME_H
 
+#include "node/ledger/retry_backoff.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 
@@ -20,6 +21,9 @@ struct run_task {
     enum ledger_status status; // the final outcome, or LEDGER_OPEN while the task waits, runs or is retried
     bool is_retrying;          // an attempt has failed and another follows
     bool is_offline;           // the task is bound to a node that is offline; ignored once the task has ended
+    // The attempt that an open task waits for; set by run_task_of_attempts() only. Of a first attempt, only
+    // `open` is known.
+    struct retry next;
 };
 
 struct run_outcome { // a zeroed struct is a run without tasks
@@ -39,6 +43,9 @@ struct run_outcome { // a zeroed struct is a run without tasks
 
 // Returns true if no further attempt follows this result. `definition` is NULL if the job is unknown.
 bool run_result_is_final(const struct definition *definition, const struct ledger_result *result);
+// Returns false if the task has ended whatever the job's definition says, which saves decoding the
+// definition.
+bool run_task_may_be_open(const struct attempts_row *row);
 // Fold the attempts of one task. `definition` is NULL if the job is unknown.
 struct run_task run_task_of_attempts(const struct definition *definition, const struct attempts_row *row);
 // A retry that no node has claimed by wall time `now_ms`, long after it was due, is not expected any more.
@@ -47,6 +54,10 @@ struct run_task run_task_of_history(const struct definition *definition, const s
 // Returns the outcome of a row of an agent's reply, or LEDGER_OPEN if it has none yet. The row's own `status`
 // is that of one attempt, which a retry may still overturn.
 enum ledger_status run_status_of_reply(const struct control_run *row);
+// Returns true if the row shows a failed attempt that another one follows, or a retry that has not started.
+bool run_reply_is_retrying(const struct control_run *row);
+// Returns "retrying" for such a row, otherwise the text of its status.
+const char *run_text_of_reply(const struct control_run *row);
 // Returns true if a task with this status counts as failed, rather than as ok or as not run.
 bool run_task_has_failed(enum ledger_status status);
 

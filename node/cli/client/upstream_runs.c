@@ -2,6 +2,7 @@
 
 #include "node/calendar/join_window.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -53,7 +54,7 @@ static struct upstream_result find_latest(struct client *client, const struct de
 static void consider(const struct upstream_trigger *of, const struct control_run *row,
                      const struct upstream_key *key, struct upstream_run *best)
 {
-    const bool fits = upstream_fits(of->trigger, row->status);
+    const bool fits = upstream_fits(of->trigger, run_status_of_reply(row));
     if (!has_key(row, key) || !upstream_is_named(of->trigger, of->downstream, row->job, false) ||
         (best->is_found && (best->is_task != row->is_task ? best->is_task
                             : best->fits != fits          ? best->fits
@@ -63,7 +64,7 @@ static void consider(const struct upstream_trigger *of, const struct control_run
     *best = (struct upstream_run){.is_found = true,
                                   .fits = fits,
                                   .is_task = row->is_task,
-                                  .status = row->status,
+                                  .status = run_status_of_reply(row),
                                   .run = row->has_run && row->count <= 1 ? row->run : (struct run_id){{0}},
                                   .listed_ms = row->due_ms,
                                   .due_ms = has_due_time ? MAX_OF(row->due_ms, key->root.time_ms) : 0,

@@ -30,10 +30,8 @@ void task_rows_deinit(struct task_rows *tasks)
 
 void task_rows_add_outcome(struct grid *grid, const struct control_run *row)
 {
-    if (run_status_of_reply(row) != row->status)
-        grid_add_colour(grid, "retrying", TERMINAL_YELLOW);
-    else
-        grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    grid_add_colour(grid, run_text_of_reply(row),
+                    run_reply_is_retrying(row) ? TERMINAL_YELLOW : terminal_colour_of(row->status));
 }
 
 static void add_row(struct grid *grid, const struct control_run *row)

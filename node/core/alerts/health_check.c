@@ -16,7 +16,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
 #include <stdio.h>
@@ -122,12 +122,12 @@ static int64_t next_retry_ms(const struct schedule *schedule, const struct job *
     int64_t first_ms = 0;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        struct retry retry;
         // A stopped rollout has its next attempt claimed too, but only `katydid resume` starts it
-        if (ledger_status_is(due->status, LEDGER_IS_FAILURE) && !jobs_is_fanout(job, &due->key.target) &&
-            retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
-            (!first_ms || retry.start_ms < first_ms))
-            first_ms = retry.start_ms;
+        if (!run_task_may_be_open(due) || !attempts_last_ended(due) || jobs_is_fanout(job, &due->key.target))
+            continue;
+        const struct run_task task = run_task_of_attempts(jobs_definition(schedule->jobs, job), due);
+        if (task.is_retrying && (!first_ms || task.next.start_ms < first_ms))
+            first_ms = task.next.start_ms;
     }
     return first_ms;
 }

@@ -14,7 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
 #include <string.h>
@@ -184,11 +184,11 @@ static void find_unfinished(struct search *search)
     const struct jobs *jobs = search->schedule->jobs;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (due->status == LEDGER_OK || due->skip != LEDGER_OPEN ||
-            !is_late(search, owed_ms(search, due->settled_ms)))
+        if (!run_task_may_be_open(due) || !is_late(search, owed_ms(search, due->settled_ms)))
             continue;
-        struct retry retry = {.open = attempts_open_attempt(due)};
-        if (due->status == LEDGER_OPEN ? !retry.open : !retry_find(jobs_definition(jobs, job), due, &retry))
+        const struct run_task task = run_task_of_attempts(jobs_definition(jobs, job), due);
+        const struct retry retry = task.next;
+        if (!task.is_retrying && !retry.open)
             continue;
         const int64_t claimed_ms = retry.open ? retry.open->claimed_ms : 0;
         if (is_local(search, due, retry.open) || !is_late(search, claimed_ms))

@@ -16,6 +16,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -43,17 +44,17 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
                            const struct attempts_row *due)
 {
     const struct attempt *ended = attempts_last_ended(due);
-    struct retry retry = {0};
+    const struct run_task task = run_task_of_attempts(jobs_definition(schedule->jobs, job), due);
     return schedule_is_waiting(job, &due->key) ||
            (due->skip == LEDGER_OPEN && attempts_open_above(due, ended ? ended->number : 0)) ||
-           (retry_find(jobs_definition(schedule->jobs, job), due, &retry) &&
-            run_version_find(schedule->jobs, job, &due->key, retry.attempt, NULL) &&
-            retry.start_ms + CAUSE_LATE_MS >= schedule->self->wall_ms);
+           (task.is_retrying && run_version_find(schedule->jobs, job, &due->key, task.next.attempt, NULL) &&
+            task.next.start_ms + CAUSE_LATE_MS >= schedule->self->wall_ms);
 }
 
 // Returns true if the files of a finished run need no further run. `due` is NULL if the run is too old to be
 // in memory. A run that one of the job's own policies skipped was settled at that moment
-// (schedule_close_due).
+// (schedule_close_due). Otherwise the last attempt decides rather than the outcome of the run: if that
+// attempt was lost or never started, the files are still unprocessed.
 static bool is_handled(const struct definition *definition, const struct attempts_row *due,
                        enum frame_batch batch)
 {
@@ -73,10 +74,10 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
     const struct attempts_row *due = find_run(job, token);
     if (!schedule_can_claim(schedule, job) || job->suspension || (due && is_in_progress(schedule, job, due)))
         return;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
     if (due || frame->batch != FRAME_BATCH_WAITING)
-        schedule_settle_files(schedule, token,
-                              is_handled(jobs_definition(schedule->jobs, job), due, frame->batch),
-                              due && due->status == LEDGER_OK);
+        schedule_settle_files(schedule, token, is_handled(definition, due, frame->batch),
+                              due && run_task_of_attempts(definition, due).status == LEDGER_OK);
     else if (schedule_fire(schedule, job, frame->start.trigger, token))
         event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
 }

@@ -66,12 +66,34 @@ static void failure_is_final_after_the_last_retry(void **state)
     assert_true(run_result_is_final(&definition, &result));
 }
 
+static void table_and_results_agree_on_what_is_retried(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct definition definition = {.retry_times = 1};
+        struct attempt failed = {.number = 1, .status = LEDGER_FAILED, .ended_ms = 1000};
+        const struct attempts_row row = {.key.target = {{(uint8_t)(i % 2)}},
+                                         .status = LEDGER_FAILED,
+                                         .attempts = &failed,
+                                         .attempt_count = 1};
+        const struct ledger_result result = {
+            .occurrence.target = row.key.target, .attempt = 1, .status = LEDGER_FAILED, .ended_ms = 1000};
+        if (i < 2)
+            definition.spread = DEFINITION_SPREAD_ALL;
+        else
+            definition.fanout.kind = SPREAD_SHARDS;
+        assert_int_equal(run_task_of_attempts(&definition, &row).is_retrying, i % 2); // only a task is
+        assert_int_equal(run_result_is_final(&definition, &result), i % 2 == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(run_is_ok_only_if_every_task_is),
         cmocka_unit_test(single_task_gives_its_outcome),
         cmocka_unit_test(failure_is_final_after_the_last_retry),
+        cmocka_unit_test(table_and_results_agree_on_what_is_retried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,7 +185,7 @@ static int show_task(const struct command_line *line, struct client *client, con
     bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
     hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
     print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "", names_node ? row->node : "",
-                 ledger_status_text(row->status), row->reason[0] ? ", " : "", reason_text(row->reason).text,
+                 run_text_of_reply(row), row->reason[0] ? ", " : "", reason_text(row->reason).text,
                  is_silent ? "; no output" : "");
     return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
 }
@@ -200,10 +200,10 @@ int commands_logs(const struct command_line *line)
     int status = follow(line, &client, &ref, &tasks);
     // The output of the healthy nodes would bury that of the failed ones. Shards are all shown.
     size_t failed_count = 0, hidden_count = 0;
-    for (size_t i = 0; i < tasks.count; i++)
-        failed_count += !tasks.rows[i].task_number && run_task_has_failed(tasks.rows[i].status);
+    for (const struct control_run *row = tasks.rows; row && row < tasks.rows + tasks.count; row++)
+        failed_count += !row->task_number && run_task_has_failed(run_status_of_reply(row));
     for (size_t i = 0; i < tasks.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
-        if (failed_count && tasks.rows[i].status == LEDGER_OK) {
+        if (failed_count && run_status_of_reply(&tasks.rows[i]) == LEDGER_OK) {
             hidden_count++;
             continue;
         }

@@ -18,6 +18,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -55,13 +56,11 @@ static int check_outcome(const struct repeat *repeat)
     const struct control_run *run = repeat->run;
     const char *job = repeat->job;
     char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
-    if (run->status == LEDGER_OPEN)
-        return print_failure("that run of %s has not ended; wait for it, or use `katydid cancel %s`", job,
-                             job);
-    if (run->is_retrying)
-        return print_failure(
-            "that run of %s has another attempt pending; wait for it, or use `katydid cancel %s`", job, job);
-    if (run->status == LEDGER_OK)
+    const enum ledger_status outcome = run_status_of_reply(run);
+    if (outcome == LEDGER_OPEN)
+        return print_failure("that run of %s has %s; wait for it, or use `katydid cancel %s`", job,
+                             run_reply_is_retrying(run) ? "another attempt pending" : "not ended", job);
+    if (outcome == LEDGER_OK)
         return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", job, job);
     if (run->count <= 1)
         return COMMAND_DONE;
@@ -314,8 +313,8 @@ static int copy_upstream(struct repeat *repeat)
 // run's root.
 static int ask_for_files(struct repeat *repeat)
 {
-    const struct control_run *run = repeat->run;
-    if (!repeat->tasks.count && (run->status == LEDGER_MISSED || run->status == LEDGER_DENIED))
+    const enum ledger_status outcome = run_status_of_reply(repeat->run);
+    if (!repeat->tasks.count && (outcome == LEDGER_MISSED || outcome == LEDGER_DENIED))
         return print_failure("that run of %s never started, so its files get a new run by themselves; "
                              "`katydid runs %s` shows it",
                              repeat->job, repeat->job);
@@ -407,7 +406,8 @@ static int choose_nodes(struct repeat *repeat, const char *only)
     size_t count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
         const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
-        if (row->status == LEDGER_OK || node_id_is_zero(&row->target) || (only && strcmp(node, only) != 0))
+        if (run_status_of_reply(row) == LEDGER_OK || node_id_is_zero(&row->target) ||
+            (only && strcmp(node, only) != 0))
             continue;
         RETURN_IF_ERROR(add_id(repeat, repeat->targets, &count, &row->target));
         repeat->node = count == 1 ? node : NULL;
@@ -429,7 +429,7 @@ static int choose_tasks(struct repeat *repeat)
         RETURN_IF_ERROR(nodes_load(&repeat->session));
     for (size_t i = 0; i < repeat->tasks.count; i++) {
         const struct control_run *task = &repeat->tasks.rows[i];
-        if (task->status != LEDGER_OK)
+        if (run_status_of_reply(task) != LEDGER_OK)
             continue;
         RETURN_IF_ERROR(add_id(repeat, repeat->done, &request->done_count, &task->target));
         for (const struct directory_node *node = NULL;
