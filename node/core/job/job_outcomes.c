@@ -141,6 +141,53 @@ static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_st
         outcomes->old_failure_ms = jobs->self->now_ms;
 }
 
+// Returns the outcome of a run whose last record has status `last`. A failed attempt outranks a retry that
+// was missed or ended less badly, as it does in the history. A cancellation is the operator's own and raises
+// no alarm.
+static enum ledger_status with_failure(enum ledger_status last, enum ledger_status earlier)
+{
+    return last != LEDGER_CANCELLED && ledger_status_is(earlier, LEDGER_IS_FAILURE) ? MAX_OF(last, earlier)
+                                                                                    : last;
+}
+
+static bool is_same_run(const struct job_run_status *a, const struct job_run_status *b)
+{
+    return a->status != LEDGER_OPEN && attempts_key_compare(&a->key, &b->key) == 0;
+}
+
+// Notes a failed attempt that is to be retried. The record that ended its run may have arrived first.
+static void add_retried(struct job *job, struct job_run_status attempt)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    struct job_run_status *ended = &outcomes->ended;
+    if (is_same_run(&outcomes->retried, &attempt))
+        outcomes->retried.status = MAX_OF(outcomes->retried.status, attempt.status);
+    else if (attempt.due_ms >= outcomes->retried.due_ms)
+        outcomes->retried = attempt;
+    if (is_same_run(ended, &attempt) && with_failure(ended->status, attempt.status) != ended->status) {
+        ended->status = attempt.status;
+        outcomes_add(job, ended->status, ended->due_ms, "");
+    }
+}
+
+// Notes the record that ends a run, and returns the outcome of that run.
+static enum ledger_status end_run(const struct jobs *jobs, struct job *job, struct job_run_status last)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    const struct attempts_row *due =
+        last.status == LEDGER_OK ? NULL : attempts_find(&job->attempts, &last.key);
+    const enum ledger_status known =
+        due ? run_task_of_attempts(jobs_definition(jobs, job), due).status : last.status;
+    if (known == LEDGER_OPEN) // the run goes on, for example despite a bystander's skip record
+        return last.status;
+    last.status = with_failure(last.status, known);
+    if (is_same_run(&outcomes->retried, &last))
+        last.status = with_failure(last.status, outcomes->retried.status);
+    if (last.due_ms >= outcomes->ended.due_ms)
+        outcomes->ended = last;
+    return last.status;
+}
+
 // Returns the time by which the last run of the result is ordered.
 static int64_t result_time_ms(const struct ledger_result *result)
 {
@@ -168,11 +215,17 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         return;
     if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
         outcomes->progress_ms = MAX_OF(outcomes->progress_ms, ended_ms);
-    if (!is_of_run(jobs, job, &result->occurrence) ||
-        (result->status != LEDGER_OK && !run_result_is_final(jobs_definition(jobs, job), result)))
+    if (!is_of_run(jobs, job, &result->occurrence))
         return;
-    note_if_old(jobs, job, result->status, due_ms, ended_ms);
-    outcomes_add(job, result->status, due_ms, result->reason);
+    const struct job_run_status record = {
+        attempts_key_of(&result->occurrence, ledger_result_due_ms(result, last)), due_ms, result->status};
+    if (result->status != LEDGER_OK && !run_result_is_final(jobs_definition(jobs, job), result)) {
+        add_retried(job, record);
+        return;
+    }
+    const enum ledger_status status = end_run(jobs, job, record);
+    note_if_old(jobs, job, status, due_ms, ended_ms);
+    outcomes_add(job, status, due_ms, result->reason);
     if (result->status == LEDGER_SKIPPED)
         add_skipped(outcomes, ended_ms, ended_ms, result->reason);
     else if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
@@ -188,9 +241,11 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
         (last_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
         return;
     const int64_t due_ms = skip->status == LEDGER_BLOCKED ? first_ms : last_ms;
-    note_if_old(jobs, job, skip->status, due_ms, skip->at_ms);
-    outcomes_add(job, skip->status, due_ms, skip->reason);
-    jobs_update_last(&job->outcomes.last, skip->status, last_ms);
+    const struct attempts_key key = attempts_key_of(&skip->occurrence, skip->last_due_ms);
+    const enum ledger_status status = end_run(jobs, job, (struct job_run_status){key, last_ms, skip->status});
+    note_if_old(jobs, job, status, due_ms, skip->at_ms);
+    outcomes_add(job, status, due_ms, skip->reason);
+    jobs_update_last(&job->outcomes.last, status, last_ms);
     // A single run may be skipped long after it was due. It is owed from then on, even if other runs ended
     // meanwhile. Nothing is owed for a manual run.
     const int64_t skipped_ms =

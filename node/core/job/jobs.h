@@ -251,6 +251,12 @@ struct job_node_outcomes {   // another node's tasks of a job that runs on every
     bool is_recalled;        // the node's latest outcomes were requested from disk
 };
 
+struct job_run_status { // what one record says about a run
+    struct attempts_key key;
+    int64_t due_ms; // the time by which outcomes are ordered
+    enum ledger_status status;
+};
+
 // Summary of the results and skip records that this node has seen. Written by job_outcomes.c.
 struct job_outcomes {
     struct job_last last;
@@ -261,6 +267,9 @@ struct job_outcomes {
     int64_t progress_ms;     // wall time at which any attempt or task last ended
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
     int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
+    // The latest failed attempt that was to be retried, and the latest record that ended a run. They give the
+    // outcome of a run that is read from disk, in whichever order its records arrive.
+    struct job_run_status retried, ended;
     struct job_skips skips;
     struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
     size_t node_count, node_capacity;

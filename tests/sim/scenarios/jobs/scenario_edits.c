@@ -325,6 +325,41 @@ static void retry_keeps_its_version_with_every_trigger(void **state)
     }
 }
 
+static void note_last_status(const struct control_reply *reply, void *context)
+{
+    if (reply->kind == CONTROL_REPLY_JOB && reply->is.job.health == HEALTH_FAILED)
+        *(enum ledger_status *)context = reply->is.job.last_status;
+}
+
+static void run_whose_retry_is_lost_to_a_new_path_is_failed_in_every_view(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_OTHER_FILE = {
+        .kind = DEFINITION_FILE, .path = "/inbox", .changes = DEFINITION_FILE_CREATE};
+    struct sim *sim = begin_and_fire(
+        (struct sim_job){.waits = &ON_FILE, .retry_times = 1, .retry_delay_ms = 60000, .work = {"exit=1"}});
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.waits = &ON_OTHER_FILE;
+    scenario_define(sim->nodes[0], &job);
+    for (int round = 0; round < 2; round++) { // in the second, the nodes know the run only from disk
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(outcome(sim), LEDGER_FAILED);
+        for (size_t i = 0; i < sim->node_count; i++) {
+            enum ledger_status status = LEDGER_OPEN;
+            scenario_request(sim->nodes[i],
+                             &(struct control_request){.kind = CONTROL_JOB, .job = "main/work", .run = ""},
+                             note_last_status, &status);
+            assert_int_equal(status, LEDGER_FAILED);
+        }
+        for (size_t i = 0; !round && i < sim->node_count; i++) {
+            sim_node_power_cut(sim->nodes[i]);
+            sim_node_switch_on(sim->nodes[i]);
+        }
+    }
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    scenario_end(sim);
+}
+
 static void remaining_shards_run_after_their_dependency_is_removed(void **state)
 {
     (void)state;
@@ -414,6 +449,7 @@ int main(void)
         cmocka_unit_test(remaining_shards_run_after_their_number_is_changed),
         cmocka_unit_test(retry_moves_to_the_current_version_on_a_node_that_the_old_one_excludes),
         cmocka_unit_test(retry_keeps_its_version_with_every_trigger),
+        cmocka_unit_test(run_whose_retry_is_lost_to_a_new_path_is_failed_in_every_view),
         cmocka_unit_test(remaining_shards_run_after_their_dependency_is_removed),
         cmocka_unit_test(queued_downstream_run_keeps_its_version),
         cmocka_unit_test(result_after_an_edit_in_transit_starts_one_run),
