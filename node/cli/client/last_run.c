@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/output/task_rows.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
@@ -14,43 +15,72 @@ bool last_run_failed(const struct control_job *row)
     return health_is_bad(row->health) && ledger_status_is(row->last_status, LEDGER_IS_PROBLEM);
 }
 
-static void copy_newest(struct last_run *last, const struct control_run *row)
+// Returns the task that explains the failure of a run on every node: the first that failed, or else the first
+// that did not run. Returns any other run itself, or NULL if the run has no problem.
+static const struct control_run *find_culprit(const struct control_run *run, const struct control_run *end)
 {
-    last->run = row->run;
-    last->output_bytes = row->has_run && !row->task_count ? row->output_bytes : 0;
-    snprintf(last->node, sizeof last->node, "%s", row->node);
-    snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
+    const struct control_run *unrun = NULL;
+    const bool has_problem = ledger_status_is(run_status_of_reply(run), LEDGER_IS_PROBLEM);
+    for (const struct control_run *task = run + 1; run->is_per_node && task < end && task->is_task; task++) {
+        if (run_task_has_failed(run_status_of_reply(task)))
+            return task;
+        if (!unrun && ledger_status_is(run_status_of_reply(task), LEDGER_IS_PROBLEM))
+            unrun = task;
+    }
+    return !has_problem ? NULL : unrun ? unrun : run;
 }
 
-// Fetches details of the job's latest failure. Of a run on every node, these are the details of the first
-// node that failed.
-struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms)
+static struct last_run describe(const struct control_run *run, const struct control_run *culprit)
+{
+    const enum ledger_status outcome = run_status_of_reply(run);
+    struct last_run last = {
+        .status = outcome == LEDGER_OPEN ? run_status_of_reply(culprit) : outcome,
+        .at_ms = hash_is_zero(&run->cause) ? run->last_due_ms : MAX_OF(run->last_due_ms, culprit->started_ms),
+        .run = culprit->run,
+        .output_bytes = culprit->has_run && !culprit->task_count ? culprit->output_bytes : 0};
+    snprintf(last.node, sizeof last.node, "%s", culprit->node);
+    snprintf(last.reason, sizeof last.reason, "%s", reason_text(culprit->reason).text);
+    return last;
+}
+
+struct last_run last_run_find(const struct control_run *rows, size_t count, enum ledger_status wanted)
 {
     struct last_run last = {0};
+    size_t run_count = 0;
+    bool is_match = false;
+    for (size_t i = 0; i < count; i++) {
+        const struct control_run *run = &rows[i];
+        if (run->is_task)
+            continue;
+        if (last.count && run_status_of_reply(run) == LEDGER_OK)
+            return last;
+        run_count++;
+        const struct control_run *culprit = find_culprit(run, rows + count);
+        if (!culprit)
+            continue;
+        const bool fits = run_status_of_reply(run) == wanted || run_status_of_reply(culprit) == wanted;
+        if (!last.count || (fits && !is_match)) {
+            last = describe(run, culprit);
+            is_match = fits;
+        }
+        last.count += MAX_OF(run->count, (uint64_t)1);
+    }
+    last.has_more = run_count == LAST_RUN_ROWS_MAX;
+    return last;
+}
+
+struct last_run last_run_fetch(struct client *client, const char *job, enum ledger_status wanted,
+                               uint64_t until_ms)
+{
+    CLEANUP(task_rows_deinit) struct task_rows rows = {0};
     struct control_reply reply;
-    size_t row_count = 0;
-    bool is_over = false, wants_task = false;
     if (clock_now_ms() > until_ms)
-        return last;
+        return (struct last_run){0};
     client_send(client,
                 &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = LAST_RUN_ROWS_MAX});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        const struct control_run *row = &reply.is.run;
-        row_count += !row->is_task;
-        is_over |= last.count && !row->is_task && row->status == LEDGER_OK;
-        bool has_failed = ledger_status_is(run_status_of_reply(row), LEDGER_IS_PROBLEM);
-        if (row->is_task && wants_task && has_failed)
-            copy_newest(&last, row);
-        wants_task &= row->is_task && !has_failed;
-        if (is_over || row->is_task || !(has_failed || (row->failed_count && row->is_per_node)))
-            continue;
-        wants_task = !last.count && row->is_per_node;
-        if (!last.count)
-            copy_newest(&last, row);
-        last.count += MAX_OF(row->count, (uint64_t)1);
-    }
-    last.has_more = !is_over && row_count == LAST_RUN_ROWS_MAX;
-    return last;
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        task_rows_add(&rows, &reply.is.run);
+    return last_run_find(rows.rows, rows.count, wanted);
 }
 
 // Updates `line` with the last non-blank line in `data`. `*size` is the length of the current line so far, or

@@ -14,7 +14,9 @@ enum {
     LAST_RUN_ROWS_MAX = 20,     // maximum number of history rows to read
 };
 
-struct last_run {
+struct last_run { // all fields but the last two describe the same run
+    enum ledger_status status;
+    int64_t at_ms; // wall time at which the run was due or, if it has no due time, started
     struct run_id run;
     uint64_t output_bytes;
     char node[NAME_SIZE];
@@ -26,8 +28,12 @@ struct last_run {
 // Returns true if the agent calls the job unhealthy and its history has a failure to show for that.
 bool last_run_failed(const struct control_job *row);
 
-// Fetches details of the job's most recent failure. `until_ms` is a deadline on clock_now_ms().
-struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
+// Describes the newest failure with status `wanted`, or else the newest of any kind. `rows` are newest first,
+// each run followed by its tasks. Of a run on every node, the details are those of a node that failed.
+struct last_run last_run_find(const struct control_run *rows, size_t count, enum ledger_status wanted);
+// Applies last_run_find() to the job's recent history. `until_ms` is a deadline on clock_now_ms().
+struct last_run last_run_fetch(struct client *client, const char *job, enum ledger_status wanted,
+                               uint64_t until_ms);
 
 // Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start, over a
 // second connection to the agent that the client `origin` is connected to. Returns an empty text if the

@@ -82,7 +82,7 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 
 // ---- the fleet ----
 
-struct job_entry { // a failed or upcoming job, with the time at which it was or will be due
+struct job_entry { // a failed job with its last status, or an upcoming one with its due time
     char name[NAME_JOB_SIZE];
     int64_t at_ms;
     enum ledger_status status;
@@ -92,7 +92,7 @@ struct overview {
     // Second connection to the agent; reusing the first would overwrite the strings of the status reply
     struct client client;
     uint64_t until_ms;        // after this deadline, no more optional details are fetched
-    struct job_entry *failed; // owned: failed jobs, with their last due times
+    struct job_entry *failed; // owned: failed jobs
     size_t failed_count, failed_capacity;
     struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
     struct job_entry retry;            // the earliest pending retry
@@ -120,7 +120,7 @@ static void fetch_jobs(struct overview *overview)
                                                              .local = clock_now_ms() > overview->until_ms});
     while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
         const struct control_job *row = &reply.is.job;
-        struct job_entry job = {.at_ms = row->last_due_ms, .status = row->last_status};
+        struct job_entry job = {.status = row->last_status};
         snprintf(job.name, sizeof job.name, "%s", row->job);
         if (last_run_failed(row))
             *APPEND(overview->failed, overview->failed_count, overview->failed_capacity) = job;
@@ -156,15 +156,16 @@ static void print_marked(const char *text)
 // available.
 static bool print_failed(struct overview *overview, const struct job_entry *job)
 {
-    const struct last_run last = last_run_fetch(&overview->client, job->name, overview->until_ms);
+    const struct last_run last =
+        last_run_fetch(&overview->client, job->name, job->status, overview->until_ms);
     const char *name = name_short_job(job->name);
     if (!last.count)
         return false;
     const struct print_text repeats = print_format(", %llu times%s in a row", (unsigned long long)last.count,
                                                    last.has_more ? " or more" : "");
     AUTO_FREE char *text =
-        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
-                  print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
+        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
+                  print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text,
                   last.node[0] ? " on " : "", last.node, last.count > 1 ? repeats.text : "",
                   last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
     print_marked(text);

@@ -118,8 +118,11 @@ static void add_reasons(struct client *client, struct list *list)
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
     for (size_t i = 0; !list->documents && i < list->count; i++) {
         struct row *row = &list->rows[i];
-        if (row->rank == RANK_FAILED && !row->job.problem[0] && !row->reason[0])
-            row->reason = copy_text(list, last_run_fetch(client, row->job.job, until_ms).reason);
+        if (row->rank != RANK_FAILED || row->job.problem[0] || row->reason[0])
+            continue;
+        const struct last_run last = last_run_fetch(client, row->job.job, row->job.last_status, until_ms);
+        if (last.status == row->job.last_status)
+            row->reason = copy_text(list, last.reason);
     }
 }
 
