@@ -17,7 +17,7 @@ function LastFailure({ job }) {
     const run = itemsOf(answer, "run").find((row) => isFinal(row) && !row.is_part);
     return run && isFailure(run.outcome) && (
         <div class="quiet">
-            <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
+            {run.outcome} <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
             {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and events</a>
         </div>
     );

@@ -67,5 +67,5 @@ export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].in
 export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
 // A row's `outcome` is that of one attempt. It is the outcome of the run only if no retry follows.
 export const isFinal = (run) => Boolean(run.outcome) && !run.retrying;
-export const stateOf = (run) => (run.outcome && !isFinal(run) ? "retrying" : outcomeOf(run));
+export const stateOf = (run) => (run.retrying && (run.outcome || !run.started_ms) ? "retrying" : outcomeOf(run));
 export const isFailure = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

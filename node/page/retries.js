@@ -9,7 +9,7 @@ let queues = { askedMs: -Infinity }; // cached /v1/queue request, shared by call
 
 // Returns a row marked `isRetry` for each retry that is now running for one of the given /v1/runs rows.
 export async function loadRetries(rows, signal) {
-    const failed = rows.filter((row) => stateOf(row) === "retrying"), found = [];
+    const failed = rows.filter((row) => row.outcome && stateOf(row) === "retrying"), found = [];
     if (!failed.length) return found;
     if (performance.now() - queues.askedMs > getGapMs())
         queues = { askedMs: performance.now(), answer: ask("/v1/queue", { limit: QUEUE_LIMIT, fields: "runs,job,run,node,state,start" }) };

@@ -32,6 +32,7 @@ function factsOf({ why, row }, now) {
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
     return [
         ["Due", why.is_due && `${time(why.due_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
+        ["Started by", why.manual_retry && "manual retry"],
         ["Previous due time", !why.is_due && near(why.before_ms)],
         ["Next due time", !why.is_due && near(why.after_ms)],
         ["Node", row?.started_ms && row.node && <NodeLink name={row.node} />],
@@ -52,7 +53,7 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
                 const name = row.part ?? row.run?.slice(0, 8);
                 return row.run && row.run !== shown ? <a href={linkToRun(row)}>{name}</a> : name;
             }, "tight"],
-            ["Outcome", (row) => <State word={outcomeOf(row)} />],
+            ["Outcome", (row) => <State word={stateOf(row)} />],
             ["Node", (row) => <NodeLink name={row.node} />],
             ["Duration", (row) => row.started_ms > 0 && duration(tookMs(row, now)), "tight"],
             ["Reason", (row) => (row.outcome || !row.run) && row.reason, "wide"],
@@ -83,7 +84,7 @@ function EventLog({ lines, why, now }) {
 
 function RunDetails({ answer, named }) {
     const { why, row, retry, duplicates } = answer, now = useNow(), { reason } = row ?? why;
-    const outcome = row ? outcomeOf(row) : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
+    const outcome = row ? stateOf(row) : why.retrying ? "retrying" : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
     const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.part_count && (row?.started_ms > 0 || isOther);
     const spanMs = Math.max(60000, row?.started_ms ? 4 * ((row.ended_ms || now) - why.due_ms) : 0);
     const around = { job: why.job, span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
@@ -98,7 +99,7 @@ function RunDetails({ answer, named }) {
                     <Facts facts={factsOf(answer, now)} />
                 </Section>
                 {hasLog && (
-                    <Log key={run} run={run} outcome={outcome} title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"}
+                    <Log key={run} run={run} outcome={row ? outcomeOf(row) : outcome} title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"}
                         sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
                 )}
                 <div>

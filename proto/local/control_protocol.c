@@ -228,6 +228,8 @@ static const struct codec_field WHY_FIELDS[] = {
     CODEC_ANY(10, struct control_why, is_due),
     CODEC_NUMBER(11, struct control_why, trigger, 0, UINT16_MAX),
     CODEC_TEXT(12, struct control_why, trigger_text, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(500, struct control_why, is_retrying),
+    CODEC_ANY(501, struct control_why, is_manual_retry),
 };
 
 static void read_why(struct codec *codec, void *out)

@@ -304,6 +304,8 @@ struct control_why {
     bool is_due;
     int64_t due_ms, before_ms, after_ms;
     enum ledger_status status;
+    bool is_retrying;     // see run_reply_is_retrying(); `status` is then that of one attempt
+    bool is_manual_retry; // the run was started by `katydid retry`
     const char *reason;
     const char *owner;
     const char *node;

@@ -164,12 +164,13 @@ static void add_cancelled(struct doctor_context *doctor, const struct job_facts 
 static void add_retrying(struct doctor_context *doctor, const struct job_facts *facts)
 {
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        if (run_status_of_reply(row) == row->status)
+        if (!run_reply_is_retrying(row))
             continue;
+        const bool has_ended = row->status != LEDGER_OPEN; // a task's row shows the retry itself
         report_add(&doctor->report, &(struct report_finding){.kind = "retrying", .job = facts->job},
-                   "%s is being retried: attempt %u of the run due %s ended on %s: %s", facts->name,
-                   row->attempt, doctor_time(doctor, row->due_ms).text, row->node,
-                   describe_how(doctor, row).text);
+                   "%s is being retried: attempt %u of the run due %s %s on %s%s%s", facts->name,
+                   row->attempt, doctor_time(doctor, row->due_ms).text, has_ended ? "ended" : "is pending",
+                   row->node, has_ended ? ": " : "", has_ended ? describe_how(doctor, row).text : "");
         advise(doctor, facts, row);
         return;
     }

@@ -8,6 +8,7 @@
 #include "node/cli/doctor/late_check.h"
 #include "node/cli/doctor/log_check.h"
 #include "node/cli/doctor/not_run_check.h"
+#include "node/ledger/run_outcome.h"
 
 enum {
     RUN_COUNT_MAX = 2000,  // row limit of a fleet-wide history query
@@ -110,7 +111,7 @@ static void screen_runs(struct survey *survey, bool failed)
         struct job_facts *facts = find(survey, row->job);
         if (facts)
             facts->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
-                                 row->duplicate_count ||
+                                 run_reply_is_retrying(row) || row->duplicate_count ||
                                  facts_late_ms(row, doctor->now_ms) >= FACTS_LATE_MS ||
                                  (!row->task_count && row->output_bytes > facts->output_limit_bytes);
         if (!row->is_task && ++count == RUN_COUNT_MAX)

@@ -63,11 +63,14 @@ static void scan_event_log(struct doctor_context *doctor, const struct control_r
             rank_entry(row, &reply.is.log_entry, best);
 }
 
+// Only runs with the same target hold each other up. A task waits neither for its own run nor for other
+// nodes.
 static bool waited_for_previous(const struct job_facts *facts, const struct control_run *row)
 {
     for (const struct control_run *before = facts->rows; before < facts->rows + facts->row_count; before++) {
         bool is_running = before->status == LEDGER_OPEN && !row->started_ms;
-        if (before != row && before->started_ms && before->due_ms <= row->due_ms &&
+        if (before != row && node_id_equal(&before->target, &row->target) && before->started_ms &&
+            before->due_ms <= row->due_ms &&
             (is_running || (before->ended_ms > row->due_ms && before->ended_ms <= row->started_ms &&
                             row->started_ms - before->ended_ms <= SLACK_MS)))
             return true;

@@ -18,6 +18,7 @@
 #include "node/core/triggers/manual_runs.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -307,6 +308,8 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         struct control_run row = api_run_row(api, due, &texts);
         why->is_due = true;
         why->status = row.status;
+        why->is_retrying = run_reply_is_retrying(&row);
+        why->is_manual_retry = control_run_is_retry(&row);
         why->reason = row.reason;
         why->owner = row.owner;
         why->node = row.node;

@@ -83,6 +83,7 @@ void subscriptions_result(struct subscriptions *watch, const struct job *job,
                                  .exit_code = result->exit_code,
                                  .signal = result->signal,
                                  .output_bytes = result->output_bytes,
+                                 .root = ledger_root_of(&result->root, result->occurrence.due_ms),
                                  .usage = result->usage});
 }
 
@@ -95,6 +96,7 @@ void subscriptions_skip(struct subscriptions *watch, const struct job *job, cons
                                      .owner = SENDER,
                                      .status = skip->status,
                                      .reason = skip->reason,
+                                     .root = ledger_root_of(&skip->root, skip->occurrence.due_ms),
                                      .exit_code = -1});
 }
 

@@ -149,6 +149,7 @@ static void describe_run(struct object out, const void *item)
     object_count(out, "output_bytes", run->output_bytes);
     describe_trigger(out, true, run->trigger, run->trigger_text);
     object_bool(out, "by_order", run->trigger == UINT16_MAX);
+    object_bool(out, "manual_retry", control_run_is_retry(run));
     object_id(out, "cause", hash_is_zero(&run->cause) ? NULL : &run->cause, sizeof run->cause);
     object_id(out, "duplicate_of", run->is_duplicate ? &run->duplicate_of : NULL, sizeof run->duplicate_of);
     object_count(out, "duplicate_count", run->duplicate_count);
@@ -199,6 +200,8 @@ static void describe_why(struct object out, const void *item)
     object_time(out, "before", why->before_ms);
     object_time(out, "after", why->after_ms);
     object_outcome(out, "outcome", why->is_due ? why->status : LEDGER_OPEN);
+    object_bool(out, "retrying", why->is_retrying);
+    object_bool(out, "manual_retry", why->is_manual_retry);
     object_reason(out, "reason", why->reason);
     object_text_or_null(out, "owner", why->owner);
     object_text_or_null(out, "node", why->node);

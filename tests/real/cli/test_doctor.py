@@ -172,6 +172,22 @@ class Jobs(Case):
         self.assertEqual((found["kind"], found["needs_person"]), ("retrying", False))
         self.assertNotIn("flaky failed", self.read(one))
         self.assertNotIn("failed", one.run("status").stdout)
+        self.assertRegex(one.run("why", "flaky").stdout, r"^retrying: exit 3")
+        self.assertTrue(one.ask("why", "flaky")["retrying"])
+        one.add("next", "--depends-on", "flaky", "--", "true")
+        self.assertIsNone(one.ask("why", "next")["upstream"]["outcome"])
+
+    def test_a_pending_retry_of_a_task_is_not_late(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        one.add("each", "--event", "never", "--spread", "all", "--retry", "1", "--retry-delay", "1h",
+                "--shell", "test $KATYDID_NODE = two")
+        one.run("run", "each")
+        self.wait_for(one, r"^each is being retried: attempt 2 .* is pending on one")
+        self.assertIn("node one: retrying", one.run("logs", "each", status=None).stderr)
+        time.sleep(2)  # a first attempt would now be late
+        self.assertNotIn("previous run", self.read(one))
+        self.assertNotRegex(self.read(one), r"each is \S+ late")
 
     def test_each_wait_is_named(self):
         one, gate = self.fleet.node("one"), self.fleet.path("gate")

@@ -116,6 +116,8 @@ class OneNode(fleet_case.FleetCase):
         given = self.node.run("logs", failed).stdout.split()[0]
         self.assertEqual([(item["name"], item["value"], item["from"]) for item in self.node.ask("why", "test")["inputs"]],
                          [("ID", given, "build.id")])
+        self.assertEqual([row["manual_retry"] for row in self.node.runs("test") if row["run"] in (failed, second["run"])].count(True), 1)
+        self.assertTrue(self.node.ask("why", "test")["manual_retry"])
         self.assertIn("succeeded", self.node.run("retry", second["run"], status=fleet.FAILED).stderr)
 
     def test_retry_has_the_old_event_data_and_arguments(self):

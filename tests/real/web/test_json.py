@@ -25,10 +25,10 @@ PUBLISHED = {
                  "predicted_start? predicted_end?",
             int: "count! step_ms! jitter_ms attempt exit_code? signal? copies output_bytes shard? took_ms? waited_ms frozen_ms "
                  "cpu_ms memory_bytes written_bytes start_error_ms? end_error_ms?",
-            bool: "by_order", list: "parts!", dict: "trigger? queue?"},
+            bool: "by_order retrying manual_retry", list: "parts!", dict: "trigger? queue?"},
     "trigger": {int: "index", str: "text?"},
     "task": {str: "part run? node? outcome? reason? started? ended?", int: "shard? attempt exit_code?"},
-    "why": {str: "job due zone note? before? after? outcome? reason? owner? node? run?", bool: "is_due complete",
+    "why": {str: "job due zone note? before? after? outcome? reason? owner? node? run?", bool: "is_due complete retrying manual_retry",
             list: "parts story unreachable", dict: "upstream? trigger? queue?"},
     "story": {str: "at node what"},
     "queue": {str: "node discipline", int: "running frozen waiting more", bool: "is_own", list: "runs", dict: "capacity used"},

@@ -150,8 +150,8 @@ class OneFleet(Page):
         self.assert_fits_a_phone()
 
     def check_second_attempt(self):
-        """Checks a retry on a node other than the one serving the page. Until it ends, the due time counts as
-        failed."""
+        """Checks a retry on a node other than the one serving the page. Until it ends, the run is shown as
+        retrying."""
         tab, tried, gate = self.tab, self.fleet.path("tried"), self.fleet.path("again")
         os.mkfifo(gate)
         self.nas.add("again", "--event", "never", "--node", "pi", "--retry", "1", "--retry-delay", "1s",
@@ -161,7 +161,7 @@ class OneFleet(Page):
         tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*retry")})
         tab.wait("main", "running .*, retry .*Log .* second")
         tab.page("click", ".story a[href*='run=']")
-        tab.wait("main", "failed .*A retry is running on pi")
+        tab.wait("main", "retrying . exit 1 A retry is running on pi")
         tab.go("#/jobs?search=again")
         tab.wait("tr", "^again .*running")
         with open(gate, "w", encoding="utf-8"):
@@ -205,8 +205,14 @@ class OneFleet(Page):
         self.assertIn("retrying", nas.run("runs", "state-retry").stdout)
         tab.go("#/run/state-retry")
         tab.wait("main", "A retry is pending")
+        tab.wait("p.outcome", "retrying . exit 1")
         tab.go("#/run/state-all")
         tab.wait("main", "failed . 1 of 3 nodes failed .*node pi . ?failed")
+        nas.run("retry", "state-all", "--wait", status=fleet.FAILED)
+        tab.go("#/jobs/state-all")
+        tab.wait("tr", "failed manual retry")
+        tab.go("#/run/state-all")
+        tab.wait("main", "Started by ?manual retry")
         for job in ("state-all", "state-retry", "state-slow"):
             nas.run("cancel", job)
             nas.run("rm", job)

@@ -26,6 +26,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/io/json/reply_json.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/record/definition.h"
 
@@ -67,9 +68,9 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
             continue;
         has_exact = is_exact;
         last = (struct why_upstream){.is_found = true,
-                                     .status = run->status,
+                                     .status = run_status_of_reply(run),
                                      .due_ms = is_exact ? at_ms : run->last_due_ms,
-                                     .ended_ms = run->ended_ms};
+                                     .ended_ms = run_reply_is_retrying(run) ? 0 : run->ended_ms};
         snprintf(last.job, sizeof last.job, "%s", job);
         reason_copy(last.reason.packed, sizeof last.reason.packed, run->reason);
     }
@@ -279,18 +280,19 @@ static void print_head(const struct inquiry *inquiry)
     const struct control_why *why = &inquiry->why;
     bool is_utc = inquiry->zone.zone == zone_utc();
     struct print_text due = local_time_long(inquiry->zone.zone, why->due_ms);
-    enum terminal_colour colour =
-        terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
-    printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
+    const char *word = why->is_retrying ? "retrying" : ledger_status_text(why->status);
+    enum terminal_colour colour = why->is_retrying ? TERMINAL_YELLOW : terminal_colour_of(why->status);
+    colour = terminal_has_colour(stdout) ? colour : TERMINAL_PLAIN;
+    printf("%s%s%s", terminal_start(colour), word, terminal_reset(colour));
+    const char *trigger = why->is_manual_retry ? "manual retry" : why->trigger_text;
     bool is_dispatched = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
     const struct reason_text reason = local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms);
     AUTO_FREE char *text =
         print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", reason.text,
                   why->node[0] ? ", on " : "", why->node, is_dispatched ? ", dispatched by " : "",
                   is_dispatched ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
-                  is_utc ? "" : inquiry->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
-    wrap_print(text, (struct wrap){strlen(ledger_status_text(why->status)), 2, terminal_columns(stdout)},
-               stdout);
+                  is_utc ? "" : inquiry->zone.name, trigger[0] ? " by " : "", trigger);
+    wrap_print(text, (struct wrap){strlen(word), 2, terminal_columns(stdout)}, stdout);
     putchar('\n');
     if (inquiry->last_line.text[0])
         wrap_line("  > ", inquiry->last_line.text, 4);
@@ -306,7 +308,7 @@ static void print_health(const struct inquiry *inquiry)
     if (row->retry_ms)
         wrap_format("retry pending: %s",
                     local_time_short(inquiry->zone.zone, row->retry_ms / 1000 * 1000, inquiry->now_ms).text);
-    if (row->health == HEALTH_FAILED && row->last_status != inquiry->why.status)
+    if (row->health == HEALTH_FAILED && (row->last_status != inquiry->why.status || inquiry->why.is_retrying))
         wrap_format("not healthy: the last run, due %s, %s",
                     local_time_short(inquiry->zone.zone, row->last_due_ms, inquiry->now_ms).text,
                     print_outcome(row->last_status));
