@@ -122,12 +122,18 @@ static void drop_provisional(struct history_item *due)
     due->at_ms = 0;
 }
 
+static int64_t earlier_ms(int64_t at_ms, int64_t other_ms) // 0 stands for no time
+{
+    return at_ms && other_ms ? MIN_OF(at_ms, other_ms) : MAX_OF(at_ms, other_ms);
+}
+
 static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_skip *skip = &row->is.skip;
     struct history_item *due = due_of(history, &skip->occurrence, skip->occurrence.due_ms, skip->count);
     if (ledger_root_is_zero(&due->root))
         due->root = skip->root;
+    due->triggered_ms = earlier_ms(due->triggered_ms, skip->triggered_ms);
     if (!attempts_is_provisional(skip->reason))
         drop_provisional(due);
     else if (due->run_count || (due->skip != LEDGER_OPEN && !attempts_is_provisional(due->reason)))
@@ -157,10 +163,12 @@ void history_row(struct history *history, const struct event_row *row, const str
         drop_provisional(due);
         if (ledger_root_is_zero(&due->root))
             due->root = row->kind == EVENT_ROW_CLAIM ? row->is.claim.root : row->is.result.root;
-        if (row->kind == EVENT_ROW_CLAIM)
+        if (row->kind == EVENT_ROW_CLAIM) {
+            due->triggered_ms = earlier_ms(due->triggered_ms, row->is.claim.triggered_ms);
             apply_claim(run, row, holder);
-        else
+        } else {
             apply_result(run, row, i, holder);
+        }
     }
     if (row->kind == EVENT_ROW_SKIP)
         apply_skip(history, row, holder);
@@ -185,12 +193,22 @@ int64_t history_time_ms(const struct history_item *due)
     return due->is_task ? due->parent_ms : own_time_ms(due);
 }
 
+int64_t history_triggered_ms(const struct history_item *due)
+{
+    int64_t at_ms = history_time_ms(due);
+    for (size_t i = 0; !due->key.due_ms && i <= due->task_count; i++)
+        at_ms = earlier_ms(at_ms, due[i].triggered_ms);
+    return at_ms;
+}
+
 struct attempts_key history_run_key(const struct history_item *row)
 {
     struct attempts_key key = row->key;
     key.target = (struct node_id){{0}};
-    if (row->run_schedule_version)
+    if (row->run_schedule_version) {
         key.schedule_version = row->run_schedule_version;
+        key.trigger = row->run_trigger;
+    }
     return key;
 }
 

@@ -52,11 +52,13 @@ struct history_item {
     int64_t last_due_ms; // last due time, if the row covers several
     uint64_t count;      // number of due times that the row covers
     int64_t at_ms;
+    int64_t triggered_ms;  // the earliest `triggered_ms` of its records, or 0 if none has one
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
     bool is_derived;       // no record stands behind this row (history_node_runs.h)
-    // For a node's task, the schedule version under which its run began (history_node_runs.h). If 0, it is
-    // the version in `key`.
+    // For a node's task, the schedule version and trigger under which its run began (history_node_runs.h). If
+    // the version is 0, they are those in `key`.
     uint64_t run_schedule_version;
+    uint16_t run_trigger;
     // Set by history_sort().
     size_t task_count; // for a fan-out run: number of task rows that directly follow it
     bool is_task;      // this row is a task, and the fan-out run that it belongs to is also in the history
@@ -114,6 +116,9 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
 
 // Returns the due time of the row or, if it has none, the time of its first claim.
 int64_t history_time_ms(const struct history_item *due);
+// Returns the time at which the row's run became due. That is before history_time_ms() if no node could claim
+// the run at once. The rows of the run's tasks must follow it.
+int64_t history_triggered_ms(const struct history_item *due);
 // Returns true if the row's due times were all skipped without a start.
 bool history_never_ran(const struct history_item *due);
 // Returns true if the row's last attempt was assigned to a node but has no result.

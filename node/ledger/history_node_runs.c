@@ -31,26 +31,63 @@ static void add_derived(struct history *history, const struct history_item *like
     *APPEND(history->items, history->count, history->capacity) = row;
 }
 
-// Orders rows by what fired them, whatever their schedule version.
-static int compare_firings(const struct history_item *a, const struct history_item *b)
+// Orders rows by what fired them, whatever their schedule version and trigger.
+static int compare_causes(const struct history_item *a, const struct history_item *b)
 {
     int order = memcmp(&a->key.cause, &b->key.cause, HASH_SIZE);
     if (!order)
         order = strcmp(a->job, b->job);
-    if (!order)
-        order = (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
-    return order ? order : a->key.trigger - b->key.trigger;
+    return order ? order : (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
 }
 
-static int by_firing_and_node(const void *left, const void *right)
+static int by_cause_and_node(const void *left, const void *right)
 {
     const struct history_item *a = *(struct history_item *const *)left,
                               *b = *(struct history_item *const *)right;
-    const int order = compare_firings(a, b);
+    const int order = compare_causes(a, b);
     return order ? order : memcmp(&a->key.target, &b->key.target, sizeof a->key.target);
 }
 
-// Assigns the tasks with the same cause to one run, unless a node has a task under several schedule versions.
+static int by_trigger_and_node(const void *left, const void *right)
+{
+    const int order = (*(struct history_item *const *)left)->key.trigger -
+                      (*(struct history_item *const *)right)->key.trigger;
+    return order ? order : by_cause_and_node(left, right);
+}
+
+// Assigns tasks, sorted by node, to the run of the earliest. Returns false if they belong to several runs,
+// because a node has two of them, or two triggers of that schedule version have fired.
+static bool link_tasks(struct history_item **tasks, size_t count)
+{
+    const struct attempts_key *earliest = &tasks[0]->key;
+    bool is_one_run = true;
+    for (size_t i = 1; i < count; i++)
+        if (tasks[i]->key.schedule_version < earliest->schedule_version)
+            earliest = &tasks[i]->key;
+    for (size_t i = 0; i < count; i++) {
+        const struct attempts_key *key = &tasks[i]->key;
+        is_one_run &=
+            (!i || !node_id_equal(&tasks[i - 1]->key.target, &key->target)) &&
+            (key->schedule_version != earliest->schedule_version || key->trigger == earliest->trigger);
+    }
+    for (size_t i = 0; i < count; i++) {
+        tasks[i]->run_schedule_version = is_one_run ? earliest->schedule_version : 0;
+        tasks[i]->run_trigger = earliest->trigger;
+    }
+    return is_one_run;
+}
+
+static void link_by_trigger(struct history_item **tasks, size_t count)
+{
+    qsort(tasks, count, sizeof *tasks, by_trigger_and_node);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && tasks[end]->key.trigger == tasks[first]->key.trigger)
+            end++;
+        (void)link_tasks(tasks + first, end - first);
+    }
+}
+
+// Assigns the tasks with the same cause to one run, or else to one run per trigger.
 static void link_across_edits(struct history *history, const struct history_nodes *nodes)
 {
     AUTO_FREE struct history_item **tasks = base_alloc(history->count + 1, sizeof *tasks);
@@ -61,16 +98,12 @@ static void link_across_edits(struct history *history, const struct history_node
             nodes->is_per_node(nodes->context, row))
             tasks[count++] = row;
     }
-    qsort(tasks, count, sizeof *tasks, by_firing_and_node);
+    qsort(tasks, count, sizeof *tasks, by_cause_and_node);
     for (size_t first = 0, end = 0; first < count; first = end) {
-        uint64_t version = UINT64_MAX;
-        bool is_repeated = false;
-        for (; end < count && compare_firings(tasks[first], tasks[end]) == 0; end++) {
-            version = MIN_OF(version, tasks[end]->key.schedule_version);
-            is_repeated |= end > first && node_id_equal(&tasks[end - 1]->key.target, &tasks[end]->key.target);
-        }
-        for (size_t i = first; i < end; i++)
-            tasks[i]->run_schedule_version = is_repeated ? 0 : version;
+        while (end < count && compare_causes(tasks[first], tasks[end]) == 0)
+            end++;
+        if (!link_tasks(tasks + first, end - first))
+            link_by_trigger(tasks + first, end - first);
     }
 }
 

@@ -4,7 +4,8 @@
 // derived here, and so is a row for each node that should have a task but has written nothing.
 //
 // Nodes that follow their own upstream tasks fire at different times, so an edit of the triggers can fall
-// between them. Their tasks then differ in schedule version, and form one run under the earliest.
+// between them. Their tasks then differ in schedule version, and perhaps in the number of the trigger. They
+// form one run under the earliest version.
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 

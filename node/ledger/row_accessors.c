@@ -57,6 +57,16 @@ struct ledger_root row_root(const struct event_row *row)
                           row_occurrence(row)->due_ms);
 }
 
+struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence)
+{
+    struct ledger_occurrence run = *occurrence;
+    const struct ledger_root root = row_root(row);
+    const bool is_per_node = row_is_summary(row) || !node_id_is_zero(&run.target);
+    if (is_per_node && !run.due_ms && !hash_equal(&root.cause, &run.cause))
+        run.schedule_version = 0;
+    return occurrence_id_of_run(&run);
+}
+
 bool row_is_summary(const struct event_row *row)
 {
     return row->kind == EVENT_ROW_RESULT && row->is.result.is_summary;

@@ -46,6 +46,10 @@ const char *row_job(const struct event_row *row);
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 // Returns the root of a result or skip record, or of the first run if it covers several.
 struct ledger_root row_root(const struct event_row *row);
+// Returns the id by which `occurrence`, one of those in a result or skip record, triggers downstream jobs.
+// The tasks of a dependent per-node run may differ in schedule version (history_node_runs.h), so it is left
+// out.
+struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence);
 bool row_is_summary(const struct event_row *row);     // see struct ledger_result
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
 // Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.

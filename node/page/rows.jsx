@@ -8,7 +8,7 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,last_due,count,node,outcome,retrying,manual_retry,reason,claimed,started,ended,is_part,part_count,duplicate_of";
+export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,claimed,started,ended,is_part,part_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
@@ -28,7 +28,7 @@ export const endMsOf = (run) => run.ended_ms || timeOf(run);
 // Renders a table of runs. Shows due times for a single job, or end times and job names if `hasJob` is set.
 export const RunTable = ({ runs, hasJob }) => (
     <Table rows={runs} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
-        [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time((hasJob ? endMsOf : timeOf)(run), nowMs())}</a>, "when"],
+        [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
         ["Node", (run) => (run.part_count ? count(run.part_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],

@@ -27,11 +27,11 @@ async function loadRun(job, { at_ms, run }, signal) {
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
 
 function factsOf({ why, row }, now) {
-    const lateMs = row?.started_ms - why.due_ms - row?.jitter_ms;
+    const lateMs = row?.started_ms - why.triggered_ms - row?.jitter_ms;
     const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "retry" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
     return [
-        ["Due", why.is_due && `${time(why.due_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
+        ["Due", why.is_due && `${time(why.triggered_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
         ["Started by", why.manual_retry && "manual retry"],
         ["Previous due time", !why.is_due && near(why.before_ms)],
         ["Next due time", !why.is_due && near(why.after_ms)],
@@ -90,7 +90,7 @@ function RunDetails({ answer, named }) {
     const around = { job: why.job, span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
     return (
         <>
-            <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.due_ms, now)}</span></h1>
+            <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.triggered_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
             {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}

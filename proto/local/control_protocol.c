@@ -185,6 +185,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(27, struct control_run, task_number),
     CODEC_TEXT(28, struct control_run, task_text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(70, struct control_run, duplicate_count),
+    CODEC_ANY(520, struct control_run, triggered_ms),
 };
 
 // Sets `has_run` and `is_duplicate` after decoding. They are not sent, but follow from whether the
@@ -218,6 +219,7 @@ static const struct codec_field LOG_FIELDS[] = {
 static const struct codec_field WHY_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_why, job),
     CODEC_ANY(2, struct control_why, due_ms),
+    CODEC_ANY(520, struct control_why, triggered_ms),
     CODEC_NUMBER(3, struct control_why, status, 0, LEDGER_OK),
     CODEC_REASON(4, struct control_why, reason),
     CODEC_TEXT(5, struct control_why, owner, LIMIT_TEXT_SIZE_MAX),

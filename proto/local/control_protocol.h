@@ -235,10 +235,11 @@ struct control_run {
     const char *job;
     struct run_id run;
     bool has_run;
-    int64_t due_ms;
-    uint64_t jitter_ms;  // planned delay after the due time, or 0 if none or unknown
-    int64_t last_due_ms; // last due time, if this row covers several
-    uint64_t count;      // number of due times that this row covers
+    int64_t due_ms;       // the due time; a run without one is listed under the time of its first record
+    int64_t triggered_ms; // when the run became due: `due_ms`, or earlier if it was recorded late
+    uint64_t jitter_ms;   // planned delay after the due time, or 0 if none or unknown
+    int64_t last_due_ms;  // last due time, if this row covers several
+    uint64_t count;       // number of due times that this row covers
     uint64_t step_ms;
     uint32_t attempt;
     const char *owner;
@@ -303,6 +304,7 @@ struct control_why {
     // False if the job was not due at due_ms; before_ms and after_ms are then the nearest due times
     bool is_due;
     int64_t due_ms, before_ms, after_ms;
+    int64_t triggered_ms; // as in struct control_run
     enum ledger_status status;
     bool is_retrying;     // see run_reply_is_retrying(); `status` is then that of one attempt
     bool is_manual_retry; // the run was started by `katydid retry`

@@ -64,6 +64,14 @@
     ROW(SUMMARY_DROPPED, OTHER, \
         "more than {limit:number} runs waited for their nodes' results, so the oldest may not have triggered " \
         "their downstream jobs; shorten --catch-up-within") \
+    ROW(SUMMARY_AWAITS_NODE, OTHER, \
+        "a run succeeded, but its downstream jobs cannot start until one of this job's nodes is online") \
+    ROW(SUMMARY_EXPIRED, OTHER, \
+        "a run succeeded, but did not trigger its downstream jobs, because all of this job's nodes went " \
+        "offline; start them with `katydid run`") \
+    ROW(SUMMARY_EDITED, OTHER, \
+        "--spread all was removed during a run, so that run did not trigger its downstream jobs; start them " \
+        "with `katydid run`") \
     ROW(FAILED_ON_OFFLINE_NODE, OTHER, \
         "{outcome} on {node}, which is now offline; see `katydid runs {job:job} --node {node}`") \
     ROW(HEALTH_REPORTS_DROPPED, OTHER, \
@@ -211,6 +219,7 @@
     ROW(FANOUT_CANCELLED, OTHER, "cancelled") \
     /* What triggered a run */ \
     ROW(BACKFILL, OTHER, "backfill") \
+    ROW(RAN_LATER_VERSION, OTHER, "ran version {version:number} of the job, saved after the run was due") \
     ROW(BY_BOOT, OTHER, "boot") \
     ROW(BY_FILL_IN, OTHER, "fill-in run, because the clock went back") \
     ROW(BY_FILE, OTHER, "a file change") \

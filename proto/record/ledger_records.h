@@ -90,6 +90,9 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
     int64_t at_ms;
+    // For a run without a due time: the wall time of its event, member change, run request or last upstream
+    // result. 0 if that is unknown or just before `at_ms`. For display only.
+    int64_t triggered_ms;
     // The local time that the due time stands for, in ms since 1970-01-01T00:00:00, by the zone rules of the
     // occurrence's first owner. 0 unless the trigger is a cron expression outside UTC.
     int64_t local_ms;
@@ -149,6 +152,7 @@ int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t inde
 struct ledger_skip {
     struct ledger_occurrence occurrence; // the first occurrence that this record covers
     struct ledger_root root;             // see ledger_root_of()
+    int64_t triggered_ms;                // as in struct ledger_claim
     int64_t last_due_ms;
     uint64_t count; // number of due times; 1 if and only if last_due_ms equals due_ms
     // One of LEDGER_DENIED..LEDGER_CANCELLED; the other statuses apply only to runs that started

@@ -21,8 +21,6 @@
 
 #include <stdio.h>
 
-enum { UNSUMMARIZED_MS = 24 * 3600 * 1000 }; // how long a dropped summary is reported
-
 bool health_is_responsible(const struct job *job)
 {
     return job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips;
@@ -75,21 +73,18 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     return true;
 }
 
-// Finds something that this node has lately dropped at a limit: health reports, if the job is an alert
-// channel, or a run that downstream jobs waited for, unless the job was edited since. No other node can know
+// Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
+// channel, or a run that downstream jobs wait for. No other node can know
 // that, so this one reports the problem whether or not it owns the job. Returns its wall time, or 0 if there
 // is none.
 static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    const int64_t at_ms = job->outcomes.unsummarized_ms, full_ms = schedule->sources->health.full_since_ms;
+    const int64_t full_ms = schedule->sources->health.full_since_ms;
     if (job->health.is_channel && full_ms) {
         *ret = reason_make(REASON_HEALTH_REPORTS_DROPPED, (uint32_t)HEALTH_REPORT_COUNT_MAX);
         return full_ms;
     }
-    if (at_ms <= schedule->self->wall_ms - UNSUMMARIZED_MS || at_ms <= stamp_wall_ms(job->row->active->stamp))
-        return 0;
-    *ret = reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX);
-    return at_ms;
+    return summaries_find_problem(schedule->sources, job, ret);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of
@@ -264,11 +259,9 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     const bool is_owner = health_is_responsible(job);
     *summary = summarize(schedule, job);
     ret->problem.packed[0] = '\0';
-    if (job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job)) {
-        summary->state = HEALTH_ASLEEP;
-        return;
-    }
-    if ((is_owner || audience == HEALTH_FOR_CLIENT) && find_problem(schedule, job, &ret->problem)) {
+    const bool is_asleep = job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job);
+    if (!is_asleep && (is_owner || audience == HEALTH_FOR_CLIENT) &&
+        find_problem(schedule, job, &ret->problem)) {
         const bool has_failed = job->outcomes.failure.due_ms > summary->good_ms;
         summary->state = HEALTH_PROBLEM;
         summary->since_ms = affected_ms(schedule, job, summary);
@@ -281,6 +274,10 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
         summary->state = HEALTH_PROBLEM;
         summary->since_ms = dropped_ms;
         summary->is_outage = false;
+        return;
+    }
+    if (is_asleep) {
+        summary->state = HEALTH_ASLEEP;
         return;
     }
     if (job->spec.is_paused)

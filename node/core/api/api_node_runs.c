@@ -1,7 +1,8 @@
 // api_node_runs.c - the outcome of a run in the history, including one of a job that runs on every node.
 //
 // Such a run has no owner that lists its tasks. It consists of the nodes that wrote a record for it, and of
-// those that match the job now and already did when the run began.
+// those that match the job now and already did when the run began. That also holds for a run from before an
+// edit of the triggers, as long as the replaced version is known.
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
@@ -9,9 +10,11 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -26,21 +29,18 @@
 #include <string.h>
 
 enum {
-    REQUEST_GRACE_MS = 15 * 1000, // time for the outcome of an expired run request to arrive
+    // Time for the outcome of a task to arrive after its run request has expired or its schedule has ended
+    GRACE_MS = 15 * 1000,
     DEFAULT_WINDOW_MS = 3600 * 1000,
     // Time in which the job's owner would start a retry of a run that an expelled node left unfinished
     ABANDONED_MS = 60 * 1000,
 };
 
-// Returns the row's job if it still runs on every node and still has the row's trigger, otherwise NULL.
+// Returns the row's job if it still runs on every node, otherwise NULL.
 static const struct job *find_job(const struct api *api, const struct history_item *row)
 {
     const struct job *job = jobs_find(api->jobs, row->job);
-    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != row->incarnation)
-        return NULL;
-    bool is_current =
-        row->key.schedule_version == job->spec.schedule_version && row->key.trigger < job->trigger_count;
-    return is_current || row->key.trigger == OCCURRENCE_RUN_REQUEST ? job : NULL;
+    return job && job->row && job->spec.is_per_node && job->incarnation == row->incarnation ? job : NULL;
 }
 
 struct firing {
@@ -61,20 +61,30 @@ static struct firing firing_of(const struct api *api, const struct history_item 
         const struct table_run_request *request =
             table_find_run_request(&api->self->table, &(struct record_id){key->cause});
         return request ? (struct firing){stamp_wall_ms(request->body.stamp),
-                                         request->body.not_after_ms + REQUEST_GRACE_MS, true}
+                                         request->body.not_after_ms + GRACE_MS, true}
                        : separate;
     }
-    const int64_t latest_ms = misfire_latest_ms(api->ingest->schedule, job, key);
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, key);
+    if (!trigger || version.definition->spread != DEFINITION_SPREAD_ALL)
+        return separate;
+    // After an edit of the triggers, a task can still start only if its upstream task ends later.
+    const bool is_current = run_version_is_of_schedule(job, key);
+    const int64_t closed_ms = is_current || (trigger->kind == DEFINITION_AFTER && job->spec.has_dependencies)
+                                  ? INT64_MAX
+                                  : stamp_wall_ms(job->spec.since) + GRACE_MS;
+    if (!is_current && key->due_ms)
+        return (struct firing){at_ms, closed_ms, due_has_calendar(trigger)};
+    const int64_t latest_ms = is_current ? misfire_latest_ms(api->ingest->schedule, job, key) : INT64_MAX;
     if (latest_ms != INT64_MAX)
         return (struct firing){at_ms, latest_ms, true};
-    const struct definition_trigger *trigger = &jobs_definition(api->jobs, job)->triggers[key->trigger];
     const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
     // Each node throttles the events that it sees, so they need not start for the same ones.
     if (trigger->kind == DEFINITION_EVENT && event)
-        return (struct firing){stamp_wall_ms(event->stamp), event->expires_ms,
+        return (struct firing){stamp_wall_ms(event->stamp), MIN_OF(event->expires_ms, closed_ms),
                                !trigger->throttle_ms && !trigger->quiet_ms};
     // A job that waits for a failure starts only on the nodes where that happened.
-    return (struct firing){at_ms, separate.deadline_ms,
+    return (struct firing){at_ms, MIN_OF(separate.deadline_ms, closed_ms),
                            trigger->kind == DEFINITION_AFTER &&
                                trigger->outcome != DEFINITION_OUTCOME_NOT_OK};
 }
@@ -100,14 +110,17 @@ static struct node_id *find_expected(const void *context, const struct history_i
     *ret_count = 0;
     const struct table_run_request *targeted =
         table_find_run_request(&api->self->table, &(struct record_id){run->root.request});
-    if (!job || firing.at_ms <= grouping->complete_ms || (!targeted && !hash_is_zero(&run->root.request)))
+    if (!job || firing.at_ms <= grouping->complete_ms)
+        return NULL;
+    // The nodes of a targeted chain follow from its request and the present triggers
+    if (!hash_is_zero(&run->root.request) && (!targeted || !run_version_is_of_schedule(job, &run->key)))
         return NULL;
     const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);
     if (firing.at_ms < stamp_wall_ms(definition->nodes_since))
         return NULL;
-    const struct definition_trigger *trigger =
-        run->key.trigger < definition->trigger_count ? &definition->triggers[run->key.trigger] : NULL;
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &run->key);
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
@@ -132,8 +145,8 @@ static bool is_per_node(const void *context, const struct history_item *row)
 
 static const struct due *find_trigger(const void *context, const struct history_item *row)
 {
-    const struct job *job = find_job(((const struct grouping *)context)->api, row);
-    return job && row->key.trigger < job->trigger_count ? job->triggers[row->key.trigger].compiled : NULL;
+    const struct api *api = ((const struct grouping *)context)->api;
+    return find_job(api, row) ? api_find_trigger(api, row) : NULL;
 }
 
 void api_group_history(const struct api *api, const struct answer *answer, struct history *history,

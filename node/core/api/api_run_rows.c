@@ -195,6 +195,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     const struct history_run *run = history_deciding_run(due);
     struct control_run row = {.job = due->job,
                               .due_ms = history_time_ms(due),
+                              .triggered_ms = history_triggered_ms(due),
                               .jitter_ms = jitter_ms(api, due),
                               .last_due_ms = due->count > 1 ? due->last_due_ms : history_time_ms(due),
                               .count = due->count,

@@ -45,6 +45,15 @@ static struct job *find_job(const struct api *api, const struct ledger_occurrenc
     return is_current && owner_is_replica(api->jobs, job) ? job : NULL;
 }
 
+// Removes a run whose job find_job() no longer returns.
+static void abandon(struct api *api, const struct summaries_item *item)
+{
+    const struct job *job = jobs_find(api->jobs, item->run.job);
+    if (job && !job->spec.is_per_node)
+        summaries_give_up(api->ingest->sources, item, REASON_SUMMARY_EDITED);
+    summaries_remove(summaries_of(api), &item->run);
+}
+
 static void send_query(struct api *api, struct summaries_item *item)
 {
     struct summaries *summaries = summaries_of(api);
@@ -90,7 +99,7 @@ void api_summaries_tick(struct api *api)
             send_query(api, item);
             return;
         } else {
-            summaries_remove(summaries, &item->run);
+            abandon(api, item);
         }
     }
 }
@@ -169,6 +178,7 @@ static bool defer_to_earlier_run(struct api *api, const struct history *history,
         struct ledger_occurrence run = item->run;
         own.target = key.target;
         run.schedule_version = history_run_key(task).schedule_version;
+        run.trigger = history_run_key(task).trigger;
         if (run.schedule_version == key.schedule_version || task->incarnation != run.incarnation ||
             strcmp(task->job, run.job) != 0 || attempts_key_compare(&own, &key) != 0)
             continue;
@@ -193,6 +203,21 @@ static void note_absent_tasks(const struct api *api, const struct history_item *
     item->absent_ms = 0;
 }
 
+// Watches a successful run whose summary is up to another node. Only the job's own nodes can sign it, and
+// they may all be offline. Returns true if the run is given up.
+static bool await_writer(struct api *api, const struct answer *answer, struct summaries_item *item)
+{
+    if (!item->succeeded_ms)
+        item->succeeded_ms = api->self->wall_ms;
+    const int64_t waited_ms = api->self->wall_ms - item->succeeded_ms;
+    item->asks_fleet = waited_ms >= SUMMARIES_LATE_MS;
+    item->is_late = item->asks_fleet && !answer->local;
+    if (!item->is_late || waited_ms < SUMMARIES_EXPIRY_MS)
+        return false;
+    summaries_give_up(api->ingest->sources, item, REASON_SUMMARY_EXPIRED);
+    return true;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct api *api, struct answer *answer, const struct job *job, struct summaries_item *item)
 {
@@ -211,9 +236,10 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
         return true;
     if (left_ms >= 0)
         item->check_ms = MIN_OF(item->check_ms, now_ms + (uint64_t)left_ms + 1);
-    if (!is_writer(api, job, outcome.status) ||
-        (left_ms >= 0 && (outcome.open_count || outcome.offline_count)))
+    if (left_ms >= 0 && (outcome.open_count || outcome.offline_count))
         return false;
+    if (!is_writer(api, job, outcome.status))
+        return outcome.status == LEDGER_OK && await_writer(api, answer, item);
     // This node may lack records, for example if it became a replica only recently. Only a success is certain
     // without asking the others.
     if (answer->local && outcome.status != LEDGER_OK) {
@@ -241,7 +267,9 @@ bool api_summaries_done(struct api *api, struct answer *answer)
         const uint64_t wait_ms = MIN_OF(RECHECK_MS_MIN + idle_ms / 4, (uint64_t)RECHECK_MS_MAX);
         item->check_ms = MIN_OF(item->check_ms, api->self->now_ms + wait_ms);
         item->is_waiting = true;
-        if (!job || (settle(api, answer, job, item) && !has_new_record))
+        if (!job)
+            abandon(api, item);
+        else if (settle(api, answer, job, item) && !has_new_record)
             summaries_remove(summaries, &summaries->queried);
     }
     answer_end(api->answers, answer);

@@ -94,6 +94,11 @@ static int64_t precision_ms(int64_t at_ms)
     return at_ms % 60000 != 0 && at_ms % 1000 == 0 ? 999 : 59999;
 }
 
+static bool is_near(int64_t at_ms, int64_t time_ms)
+{
+    return time_ms >= at_ms && time_ms <= at_ms + precision_ms(at_ms);
+}
+
 // Returns true if `at_ms` is a whole second and `due_ms` falls within that second. Users see due times
 // without milliseconds.
 static bool is_within_second(int64_t at_ms, int64_t due_ms)
@@ -303,6 +308,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     *why = nearest_due(job, answer->at_ms);
     why->job = answer->job;
     why->due_ms = answer->at_ms;
+    why->triggered_ms = due && !due->key.due_ms ? history_triggered_ms(due) : answer->at_ms;
     why->owner = why->node = why->trigger_text = "";
     if (due) {
         struct control_run row = api_run_row(api, due, &texts);
@@ -433,8 +439,8 @@ static const struct history_item *choose_due(const struct api *api, const struct
             return due;
         if (answer->at_ms && due->count > 1 && time_ms <= answer->at_ms && answer->at_ms <= due->last_due_ms)
             range = due;
-        bool is_event_match = due->key.due_ms == 0 && time_ms > answer->at_ms &&
-                              time_ms <= answer->at_ms + precision_ms(answer->at_ms);
+        bool is_event_match = due->key.due_ms == 0 && (is_near(answer->at_ms, time_ms) ||
+                                                       is_near(answer->at_ms, history_triggered_ms(due)));
         if (answer->at_ms &&
             (is_event_match || (due->count == 1 && is_within_second(answer->at_ms, time_ms))))
             closest = due;
@@ -483,6 +489,27 @@ static const struct history_item *choose_task(const struct api *api, const struc
     return chosen;
 }
 
+enum { LATER_RUN_COUNT = 200 };
+
+// Queries the runs after the requested time, once, because a run that was triggered then may have been
+// recorded later. Returns false if there is nothing to query.
+static bool query_later_runs(struct api *api, struct answer *answer)
+{
+    const struct job *job = jobs_find(api->jobs, answer->job);
+    if (!answer->at_ms || answer->has_later_runs || !job || !job->row || !job->spec.has_event_trigger ||
+        nearest_due(job, answer->at_ms).is_due || answer->at_ms > api->self->wall_ms)
+        return false;
+    struct effect_query query = {.kind = EFFECT_QUERY_DUE,
+                                 .job = answer->job,
+                                 .since_ms = answer->at_ms,
+                                 .until_ms = api->self->wall_ms,
+                                 .limit = LATER_RUN_COUNT};
+    answer->has_later_runs = true;
+    history_deinit(&answer->history);
+    peer_query_fleet(api->ingest, answer, &query);
+    return true;
+}
+
 void api_why_done(struct api *api, struct answer *answer)
 {
     api_split_history(api, answer);
@@ -491,6 +518,8 @@ void api_why_done(struct api *api, struct answer *answer)
     api_sort_history(api, answer, &answer->history);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
+        if (!due && query_later_runs(api, answer))
+            return;
         if (!answer->at_ms) {
             answer->at_ms = newest_ms(api, answer, due);
             due = choose_due(api, answer);

@@ -14,6 +14,7 @@
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -162,6 +163,50 @@ static void collect_open_keys(const struct collection *of)
     }
 }
 
+static bool follows_own_task(const struct collection *of, const struct job *upstream)
+{
+    return upstream->row && upstream->spec.is_per_node &&
+           upstream_is_named(of->trigger, of->item->job, upstream->name, upstream->spec.is_hook) &&
+           jobs_runs_on(of->ingest->jobs, upstream, &of->ingest->self->id);
+}
+
+// Returns true if an upstream task is unfinished on this node, so that other nodes may be a step ahead.
+static bool awaits_own_task(const struct collection *of)
+{
+    const struct jobs *jobs = of->ingest->jobs;
+    for (size_t i = 0; of->trigger->kind == DEFINITION_AFTER && i < jobs->count; i++)
+        if ((jobs->items[i]->run_count || jobs->items[i]->pending.count) &&
+            follows_own_task(of, jobs->items[i]))
+            return true;
+    return false;
+}
+
+// Returns true if the job's present schedule follows this node's tasks of `upstream`.
+static bool is_still_followed(const struct collection *of, const struct job *upstream)
+{
+    const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
+    const struct definition *current = job && job->row ? jobs_definition(of->ingest->jobs, job) : NULL;
+    for (size_t i = 0; current && job->spec.is_per_node && i < current->trigger_count; i++)
+        if (current->triggers[i].kind == DEFINITION_AFTER &&
+            upstream_is_named(&current->triggers[i], job->name, upstream->name, upstream->spec.is_hook))
+            return true;
+    return false;
+}
+
+// Returns true if this node owes a task to each run that the trigger has started on another node, and can no
+// longer start it.
+static bool has_lost_tasks(const struct collection *of)
+{
+    const struct jobs *jobs = of->ingest->jobs;
+    if (of->trigger->kind != DEFINITION_AFTER)
+        return false;
+    for (size_t i = 0; i < jobs->count; i++)
+        if (follows_own_task(of, jobs->items[i]) &&
+            (of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || is_still_followed(of, jobs->items[i])))
+            return false;
+    return !local_cause_find_origin(jobs, of->trigger, &of->ingest->self->id);
+}
+
 // A node that was cut off brings its events along for as long as they are valid. Upstream results and member
 // changes are of interest only when they are fresh.
 static int64_t arrival_until_ms(const struct retired_item *item, enum definition_trigger_kind kind)
@@ -190,6 +235,8 @@ void retired_causes_collect(struct ingest *ingest, struct retired_item *item, co
     causes->count = kept;
     for (uint16_t i = 0; i < item->trigger_count; i++) {
         const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
+        if (item->has_upstream && !item->is_collected && !item->is_closed[i])
+            item->was_missed |= awaits_own_task(&of) && has_lost_tasks(&of);
         if (of.trigger->kind == DEFINITION_AFTER && of.trigger->all)
             collect_open_keys(&of);
         if (of.trigger->kind == DEFINITION_EVENT)
@@ -204,19 +251,6 @@ void retired_causes_collect(struct ingest *ingest, struct retired_item *item, co
     item->is_collected = true;
 }
 
-// Returns true if the trigger goes by the results of whole runs, so that it fires here whenever it does on
-// another node.
-static bool follows_whole_runs(const struct ingest *ingest, const struct definition_trigger *trigger)
-{
-    for (size_t i = 0; trigger->kind == DEFINITION_AFTER && i < ingest->jobs->count; i++) {
-        const struct job *job = ingest->jobs->items[i];
-        for (size_t k = 0; job->row && job->spec.is_per_node && k < trigger->job_count; k++)
-            if (upstream_matches(trigger->jobs[k], job->name, job->spec.is_hook))
-                return false;
-    }
-    return trigger->kind == DEFINITION_AFTER;
-}
-
 void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,
                                    const struct history *history)
 {
@@ -226,13 +260,14 @@ void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *i
     since_ms = MAX_OF(since_ms, self ? directory_node_joined_ms(self) : 0);
     for (uint16_t i = 0; i < item->trigger_count; i++) {
         const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
-        const size_t count = follows_whole_runs(ingest, of.trigger) ? history->count : 0;
+        const size_t count = has_lost_tasks(&of) ? history->count : 0;
         for (size_t k = 0; k < count; k++) {
             const struct history_item *row = &history->items[k];
-            const int64_t at_ms = MIN_OF(history_time_ms(row), item->until_ms);
+            const int64_t at_ms =
+                MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), item->until_ms);
             if (row->run_count && at_ms > since_ms && row->incarnation == item->incarnation &&
                 row->key.schedule_version == item->schedule_version && row->key.trigger == i &&
-                attempts_is_event(&row->key))
+                attempts_is_event(&row->key) && hash_is_zero(&row->root.request))
                 add_cause(&of, &row->key.cause, (struct retired_cause){.root = row->root, .at_ms = at_ms});
         }
     }

@@ -46,7 +46,8 @@ bool retired_causes_is_join_continued(const struct ingest *ingest, const struct 
 int64_t retired_causes_known_since_ms(const struct ingest *ingest, const char *job,
                                       const struct history *history, size_t limit);
 // Adds the upstream results for which other nodes ran their task of a per-node job, according to `history`. A
-// node that was offline until after the edit is no longer sent those results.
+// node that was offline until after the edit is no longer sent those results, and one whose own upstream task
+// ends after the edit may no longer follow it.
 void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,
                                    const struct history *history);
 // Marks the causes as settled for which `history` has a record, or may have had one that is deleted by now.

@@ -6,12 +6,14 @@
 #include "crdt/node_directory.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
+#include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
@@ -119,8 +121,10 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
             raise_decided(&item, i, MIN_OF(local_due_repeated_ms(&job->triggers[i]), item.until_ms));
     }
     item.added_ms = ingest->self->now_ms;
-    item.was_missed = is_present && item.is_per_node && job->spec.has_dependencies &&
-                      ingest->self->is_ready && item.until_ms < ingest->self->wall_ms - RETIRED_FIRST_MS;
+    item.has_upstream &= is_present || !ingest->self->is_ready; // otherwise it was handled and removed before
+    item.was_missed =
+        item.has_upstream && (item.until_ms < ingest->self->wall_ms - RETIRED_FIRST_MS ||
+                              ingest->self->now_ms < ingest->fleet->returned_ms + RETIRED_FIRST_MS);
     // An event must be noted before it expires
     const bool has_causes = is_present && job->spec.has_event_trigger;
     item.check_ms = ingest->self->now_ms + (has_causes ? 0 : RETIRED_FIRST_MS);
@@ -212,6 +216,7 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
             continue;
         table_record_definition(record, &arena, &definition);
         item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
+        item.has_upstream = item.is_per_node && due_count_kind(&definition, DEFINITION_AFTER);
         if (record->incarnation != incarnation)
             until_ms = last_end_ms(row, record->incarnation, item.is_per_node, &item.is_end_unknown);
         bool is_seen = record->incarnation == incarnation && definition.schedule_version >= version;
@@ -270,4 +275,5 @@ void retired_apply_cursor(struct ingest *ingest, const struct event_row *row)
     if (is_own || is_end)
         raise_decided(item, cursor->trigger, cursor->decided_ms);
     item->is_closed[cursor->trigger] |= is_end;
+    item->was_missed &= !is_end;
 }

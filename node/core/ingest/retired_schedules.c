@@ -129,13 +129,18 @@ static bool has_causes(const struct retired_item *item)
     return retired_causes_first_ms(&item->causes) != INT64_MAX;
 }
 
+static bool must_ask(const struct ingest *ingest, const struct retired_item *item)
+{
+    return item->was_missed && ingest->self->now_ms >= item->ask_ms && fleet_is_settled(ingest->fleet);
+}
+
 // Removes an item whose due times and claims all have an outcome, unless it has or may yet get causes.
 static void finish(struct ingest *ingest, const struct item_view *view)
 {
     struct retired_item *item = view->item;
     item->is_idle = true;
     item->check_ms = ingest->self->now_ms + RETIRED_IDLE_MS;
-    if (!has_causes(item) && !retired_joins_next(ingest, item, &view->job) &&
+    if (!has_causes(item) && !item->was_missed && !retired_joins_next(ingest, item, &view->job) &&
         ingest->self->wall_ms >= retired_causes_until_ms(item, &view->job))
         retired_remove(&ingest->retired, item);
 }
@@ -151,7 +156,8 @@ static bool is_done(const struct item_view *view)
     // If the job still exists, its owner records the outcome of unfinished claims
     // (scheduler/failover_recovery.h). This module then handles only the claims that were rejected on
     // arrival, which the owner does not track.
-    return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
+    return !view->item->has_claims &&
+           (is_closed || (!view->item->is_deleted && !view->item->has_upstream && !is_undecided_here));
 }
 
 static void send_query(struct ingest *ingest, struct answer *answer, const struct retired_item *item)
@@ -216,7 +222,7 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
         retired_causes_collect(ingest, item, &view.job, view.zone);
     const char *upstream = outcome ? NULL : retired_joins_next(ingest, item, &view.job);
     const bool has_work =
-        !outcome && (has_causes(item) || item->was_missed || !(item->is_idle || is_done(&view)));
+        !outcome && (has_causes(item) || must_ask(ingest, item) || !(item->is_idle || is_done(&view)));
     if (outcome == VIEW_OBSOLETE)
         retired_remove(&ingest->retired, item);
     else if (ingest->self->now_ms < item->added_ms + RETIRED_FIRST_MS)
@@ -520,6 +526,7 @@ static void settle_causes(struct ingest *ingest, const struct item_view *view)
         }
         skip.occurrence = jobs_occurrence(&view->job, &cause->key);
         skip.root = cause->root;
+        skip.triggered_ms = cause->at_ms;
         skip.count = 1;
         skip.at_ms = ingest->self->wall_ms;
         write_skip(ingest, view, &skip);
@@ -566,7 +573,7 @@ static void settle(struct ingest *ingest, struct item_view *view, struct answer 
     view->item->has_claims = !close_claims(ingest, view, answer);
     if (view->item->has_claims || is_awaited)
         return; // the item is checked again after the run has ended or the node is back
-    for (size_t i = 0; i < view->item->trigger_count; i++)
+    for (size_t i = 0; i < view->item->trigger_count && !view->item->was_missed; i++)
         write_end(ingest, view, i);
     finish(ingest, view);
 }
@@ -578,8 +585,21 @@ static bool needs_peers(const struct ingest *ingest, const struct item_view *vie
         view->item->has_claims || has_causes(view->item) || has_open_claims(ingest, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
-    return answer->local &&
-           (view->item->was_missed || (needs && (!view->job.spec.is_per_node || view->item->is_end_unknown)));
+    return answer->local && (must_ask(ingest, view->item) ||
+                             (needs && (!view->job.spec.is_per_node || view->item->is_end_unknown)));
+}
+
+// Looks for runs in which this node lacks its task. If a node did not reply, asks again later, less and less
+// often.
+static void compare_with_peers(struct ingest *ingest, const struct item_view *view,
+                               const struct answer *answer)
+{
+    struct retired_item *item = view->item;
+    const uint64_t now_ms = ingest->self->now_ms;
+    retired_causes_collect_missed(ingest, item, &view->job, &answer->history);
+    item->was_missed = answer->unreachable_count > 0;
+    item->ask_ms = now_ms + RETIRED_IDLE_MS + (now_ms - item->added_ms) / 4;
+    item->is_idle &= item->was_missed; // the end cursor is still to be written
 }
 
 void retired_on_reply(struct ingest *ingest, struct answer *answer)
@@ -600,10 +620,8 @@ void retired_on_reply(struct ingest *ingest, struct answer *answer)
     } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);
-        if (item->was_missed && !answer->local) {
-            retired_causes_collect_missed(ingest, item, &view.job, &answer->history);
-            item->was_missed = false;
-        }
+        if (item->was_missed && !answer->local)
+            compare_with_peers(ingest, &view, answer);
         retired_causes_match(ingest, item, &answer->history, !answer->local);
         use_peers = needs_peers(ingest, &view, answer);
         if (!use_peers && is_responsible(ingest, &view))

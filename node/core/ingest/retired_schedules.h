@@ -16,6 +16,10 @@
 // backup, so it asks its peers once whether it left any claims without an outcome under a schedule that it
 // does not know.
 //
+// A node that was offline during the edit of a per-node job with upstream jobs compares its tasks with those
+// of the other nodes. It asks until all have replied, also after a restart, and only then writes the cursor
+// record.
+//
 // Triggers without due times are covered by retired_causes.h and retired_joins.h.
 //
 // No run of a retired schedule is ever started; the runner would refuse it.
@@ -64,7 +68,9 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool is_per_node;            // the schedule was per-node
     bool has_claims;             // some of the schedule's claims still have no outcome
     bool is_collected;           // `causes` has been filled once
-    bool was_missed; // this node learned of the edit late, and has yet to look at the other nodes' tasks
+    bool has_upstream;           // the schedule was per-node and had an `after` trigger
+    bool was_missed; // this node may lack tasks, and has yet to look at those of all the other nodes
+    uint64_t ask_ms; // monotonic time before which the other nodes are not asked for their tasks again
     bool is_idle;    // all work is done, and the item stays only because causes may arrive late
     struct retired_causes causes;
     struct retired_joins joins;

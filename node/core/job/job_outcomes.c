@@ -64,8 +64,9 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
         update_failure(bad, status, due_ms);
 }
 
-void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job)
+void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job, enum reason_code why)
 {
+    job->outcomes.unsummarized_why = why;
     job->outcomes.unsummarized_ms = jobs->self->wall_ms;
 }
 

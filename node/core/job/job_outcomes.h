@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_JOB_JOB_OUTCOMES_H
 #define NODE_CORE_JOB_JOB_OUTCOMES_H
 
+#include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 
 struct event_row;
@@ -18,7 +19,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 // Adds the final outcome of the run that was due at `due_ms`. `reason` is packed (proto/reason/reason.h).
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason);
 // Notes that a run will get no summary (triggers/sources/pending_summaries.h).
-void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job);
+void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job, enum reason_code why);
 // Forgets all outcomes. Called when a job is deleted and created again under the same name.
 void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.

@@ -24,6 +24,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
+#include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
@@ -267,6 +268,7 @@ struct job_outcomes {
     int64_t progress_ms;     // wall time at which any attempt or task last ended
     uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
     int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
+    enum reason_code unsummarized_why;
     // The latest failed attempt that was to be retried, and the latest record that ended a run. They give the
     // outcome of a run that is read from disk, in whichever order its records arrive.
     struct job_run_status retried, ended;

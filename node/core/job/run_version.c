@@ -241,6 +241,47 @@ bool run_version_find(const struct jobs *jobs, const struct job *job, const stru
     return is_found;
 }
 
+// Returns true if the edit may be what lets the run start at all. The runner would hold the run to the
+// replaced version's rate and catch-up policy, and deny it if that version needs a missing feature.
+static bool is_enabled_by_edit(const struct subject *of, const struct definition *replaced)
+{
+    const struct definition *current = of->current;
+    return current->rate != replaced->rate || current->catch_up != replaced->catch_up ||
+           current->catch_up_within_ms != replaced->catch_up_within_ms ||
+           features_find_missing(&of->jobs->self->features, replaced);
+}
+
+struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
+                                 const struct attempts_key *key, uint32_t attempt, int64_t triggered_ms)
+{
+    const struct subject of = {jobs, job, jobs_definition(jobs, job), key, attempt};
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    for (size_t i = of.current && triggered_ms ? of.current->replaced_count : 0; i-- > 0;) {
+        const struct definition_replaced *replaced = &of.current->replaced[i];
+        // An operator who pauses a job, edits and resumes it expects that the old version runs no more. An
+        // edit that is dated in the future cannot be ordered against the cause.
+        if (triggered_ms < replaced->until_ms && replaced->until_ms <= jobs->self->wall_ms &&
+            jobs_resumed_ms(job) < replaced->until_ms && load_replaced(&version, &of, &replaced->id) &&
+            version.replaced.schedule_version == job->spec.schedule_version &&
+            !is_enabled_by_edit(&of, &version.replaced))
+            return replaced->id;
+    }
+    struct hash id;
+    (void)run_version_find(jobs, job, key, attempt, &id);
+    return id;
+}
+
+uint64_t run_version_number_if_later(const struct jobs *jobs, const struct job *job, const struct hash *id,
+                                     int64_t triggered_ms)
+{
+    const struct table_record *record = table_find_record(&jobs->self->table, &(struct record_id){*id});
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    if (!triggered_ms || !record || stamp_wall_ms(record->stamp) <= triggered_ms ||
+        !decode(&version, jobs, job, id))
+        return 0;
+    return version.replaced.replaced_count ? version.replaced.version : 0;
+}
+
 const struct definition_trigger *run_version_init_trigger(struct run_version *version,
                                                           const struct jobs *jobs, const struct job *job,
                                                           const struct attempts_key *key)

@@ -1,9 +1,10 @@
 // run_version.h - decides under which version of a job's definition a run starts (rule 4 in
 // docs/protocol.md).
 //
-// A run that was due before an edit finishes under the version that it was claimed with: its queued attempt,
-// its retries and its remaining tasks. That version gives the command, its limits and the number of tasks.
-// Priority, concurrency, the retry policy and a rollout's pace always come from the current version.
+// A run is claimed with the version that was current when it became due, even if no node could claim it until
+// after an edit. It finishes under that version: its queued attempt, its retries and its remaining tasks.
+// That version gives the command, its limits and the number of tasks. Priority, concurrency, the retry policy
+// and a rollout's pace always come from the current version.
 //
 // The runner accepts a replaced version only if the current one lists it and the run was due before the edit.
 // If no operator signed the run's cause, it does so for a limited time (definition_lets_finish(),
@@ -38,6 +39,13 @@ void run_version_deinit(struct run_version *version); // safe on a zeroed struct
 // Like run_version_init(), but gives only the id. `ret_id` may be NULL, and is always written otherwise.
 bool run_version_find(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                       uint32_t attempt, struct hash *ret_id);
+// Returns the version to name in a claim. For a run's first claim, `triggered_ms` is the wall time at which
+// the run became due. It is 0 for later claims, or if that time is unknown.
+struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
+                                 const struct attempts_key *key, uint32_t attempt, int64_t triggered_ms);
+// Returns the number of the job's version `id` if an edit made it after `triggered_ms`, otherwise 0.
+uint64_t run_version_number_if_later(const struct jobs *jobs, const struct job *job, const struct hash *id,
+                                     int64_t triggered_ms);
 // Returns true if the occurrence belongs to the job's current schedule. A manual run belongs to every one.
 bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key);
 

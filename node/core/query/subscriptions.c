@@ -55,6 +55,7 @@ static void add_run(struct subscriptions *watch, const struct job *job,
 {
     run.job = occurrence->job;
     run.due_ms = occurrence->due_ms ? occurrence->due_ms : at_ms;
+    run.triggered_ms = run.due_ms;
     run.last_due_ms = MAX_OF(run.last_due_ms, run.due_ms);
     run.trigger = occurrence->trigger;
     run.cause = occurrence->cause;

@@ -52,7 +52,7 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
 }
 
 // Builds the reason stored with a run's result: the runner's reason for how the run ended, followed by what
-// triggered the run and what it waited for.
+// triggered the run, what it waited for, and its version if the run was due under an earlier one.
 static struct reason explain_result(const struct schedule *schedule, const struct job *job,
                                     const struct run *run)
 {
@@ -63,6 +63,13 @@ static struct reason explain_result(const struct schedule *schedule, const struc
     else if (job && attempts_is_event(&run->key))
         reason_append(&reason, cause_explain(schedule->sources, job, &run->key).packed);
     reason_append(&reason, admission_explain(job, run).packed);
+    const uint64_t version =
+        job && job->row && run->started_ms
+            ? run_version_number_if_later(schedule->jobs, job, &run->start.definition,
+                                          cause_triggered_ms(schedule->sources, job, &run->key))
+            : 0;
+    if (version)
+        reason_append(&reason, reason_make(REASON_RAN_LATER_VERSION, version).packed);
     return reason;
 }
 

@@ -18,8 +18,10 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
 {
     assert(attempt > 0);
     struct occurrence_id occurrence = jobs_occurrence_id(job, key);
-    struct hash definition;
-    (void)run_version_find(schedule->jobs, job, key, attempt, &definition);
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    const bool is_first = !(due && due->attempt_count) && !jobs_is_task(job, &key->target);
+    const int64_t triggered_ms = is_first ? cause_triggered_ms(schedule->sources, job, key) : 0;
+    const struct hash definition = run_version_to_claim(schedule->jobs, job, key, attempt, triggered_ms);
     return (struct ledger_claim){
         .occurrence = jobs_occurrence(job, key),
         .root = cause_root(schedule->sources, job, key),
@@ -32,6 +34,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
         .count = 1,
         .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
+        .triggered_ms = cause_recorded_ms(schedule->sources, key, triggered_ms),
         .local_ms = local_due_time_ms(job, key),
     };
 }
@@ -89,6 +92,16 @@ static bool is_skip_status(enum ledger_status status)
     return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;
 }
 
+// Returns the value of `triggered_ms` for a skip record. An occurrence that has a claim has it there.
+static int64_t skip_triggered_ms(const struct schedule *schedule, const struct job *job,
+                                 const struct attempts_key *key)
+{
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    if (!job->row || (due && due->attempt_count))
+        return 0;
+    return cause_recorded_ms(schedule->sources, key, cause_triggered_ms(schedule->sources, job, key));
+}
+
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
                          int64_t last_ms, const struct ledger_skip *fields)
 {
@@ -98,6 +111,7 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     if (ledger_root_is_zero(&record.root))
         record.root = cause_root(schedule->sources, job, first);
     record.last_due_ms = last_ms;
+    record.triggered_ms = skip_triggered_ms(schedule, job, first);
     record.at_ms = schedule->self->wall_ms;
     ledger_writer_apply_skip(schedule->jobs, job, &record);
     subscriptions_skip(&schedule->answers->watch, job, &record);
@@ -171,6 +185,7 @@ void schedule_close_due(struct schedule *schedule, struct job *job, const struct
     record.occurrence = jobs_occurrence(job, key);
     record.root = cause_root(schedule->sources, job, key);
     record.last_due_ms = key->due_ms;
+    record.triggered_ms = skip_triggered_ms(schedule, job, key);
     record.at_ms = schedule->self->wall_ms;
     record.count = 1;
     // A range has no single cause. Throttled events may be very many, and another event has run in their

@@ -128,6 +128,7 @@ static void describe_run(struct object out, const void *item)
     object_id(out, "run", run->has_run ? &run->run : NULL, sizeof run->run);
     object_job(out, "job", run->job);
     object_time(out, "due", run->due_ms);
+    object_time(out, "triggered", run->triggered_ms);
     if (object_has(out, run->count > 1)) {
         object_time(out, "last_due", run->last_due_ms);
         object_count(out, "count", run->count);
@@ -196,6 +197,7 @@ static void describe_why(struct object out, const void *item)
     const struct control_why *why = item;
     object_job(out, "job", why->job);
     object_time(out, "due", why->due_ms);
+    object_time(out, "triggered", why->triggered_ms);
     object_bool(out, "is_due", why->is_due);
     object_time(out, "before", why->before_ms);
     object_time(out, "after", why->after_ms);

@@ -1,8 +1,10 @@
 # test_edits.py - changing and removing a job while its runs are in progress, and what the commands say about them.
 import os
+import time
 
 import fleet
 import fleet_case
+import history
 
 LATER = ("--at", "in 5h")
 
@@ -14,6 +16,22 @@ class Edits(fleet_case.FleetCase):
         self.check_triggered_retries_keep_their_command()
         self.check_added_retry_leaves_a_failure_final()
         self.check_removal_names_the_running_command()
+
+    def test_returning_node_runs_the_version_of_the_event(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        one.add("deploy", "--event", "go", "--node", "two", "--shell", "true")
+        fleet.wait_until(lambda: "deploy" in two.run("jobs").stdout, 20, "the job has reached its node")
+        two.stop()
+        one.run("emit", "go")
+        emitted_ms = time.time() * 1000
+        one.run("set", "deploy", "--shell", "false")
+        time.sleep(2)  # a run that is recorded sooner is shown as due at that moment
+        two.start()
+        fleet.wait_until(lambda: two.ended("deploy"), 60, "the event has started its run")
+        [row] = two.runs("deploy")
+        self.assertEqual(row["outcome"], "ok")
+        self.assertLessEqual(history.ms_of(row["triggered"]), emitted_ms)
 
     def check_retry_keeps_its_command(self):
         mark = self.fleet.path("failed-once")

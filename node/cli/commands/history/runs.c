@@ -132,9 +132,9 @@ static void add_usage(const struct control_run *row, struct grid *grid)
 
 static void add_row(const struct list *list, const struct control_run *row, struct grid *grid)
 {
-    struct print_text due = describe_time(list, row->due_ms), late = {"-"}, took = {"-"};
+    struct print_text due = describe_time(list, row->triggered_ms), late = {"-"}, took = {"-"};
     int64_t late_ms =
-        row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // jitter does not count as lateness
+        row->started_ms - row->triggered_ms - (int64_t)row->jitter_ms; // jitter does not count as lateness
     if (row->started_ms && row->due_ms)
         late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
     if (control_run_took_ms(row) >= 0)
@@ -209,7 +209,7 @@ static void print_grid(struct list *list)
     list->id_size = distinct_size(list);
     for (size_t i = 0; i < list->runs.count; i++)
         list->has_seconds |=
-            list->runs.rows[i].due_ms / 1000 % 60 || list->runs.rows[i].last_due_ms / 1000 % 60;
+            list->runs.rows[i].triggered_ms / 1000 % 60 || list->runs.rows[i].last_due_ms / 1000 % 60;
     for (size_t i = 0; i < list->runs.count; i++)
         if (list->has_job || !list->runs.rows[i].is_task || list->runs.rows[i].status != LEDGER_OK)
             add_row(list, &list->runs.rows[i], &grid);

@@ -257,7 +257,7 @@ static void print_not_due(const struct inquiry *inquiry)
 {
     const char *job = name_short_job(inquiry->why.job);
     CLEANUP(buffer_deinit) struct buffer waits = {0};
-    struct print_text time = local_time_short(inquiry->zone.zone, inquiry->why.due_ms, inquiry->now_ms);
+    struct print_text time = local_time_short(inquiry->zone.zone, inquiry->why.triggered_ms, inquiry->now_ms);
     if (inquiry->upstream.is_found) {
         wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(inquiry).text, job,
                     RUNS_WHEN[inquiry->upstream.wanted]);
@@ -279,7 +279,7 @@ static void print_head(const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
     bool is_utc = inquiry->zone.zone == zone_utc();
-    struct print_text due = local_time_long(inquiry->zone.zone, why->due_ms);
+    struct print_text due = local_time_long(inquiry->zone.zone, why->triggered_ms);
     const char *word = why->is_retrying ? "retrying" : ledger_status_text(why->status);
     enum terminal_colour colour = why->is_retrying ? TERMINAL_YELLOW : terminal_colour_of(why->status);
     colour = terminal_has_colour(stdout) ? colour : TERMINAL_PLAIN;

@@ -225,6 +225,8 @@ static bool poll_steps(struct chain *chain, int64_t first_ms)
         } else if (is_found && row.status != LEDGER_OPEN) {
             struct ledger_occurrence occurrence = step->occurrence;
             occurrence.cause = row.cause;
+            if (step->job->definition->spread == DEFINITION_SPREAD_ALL)
+                occurrence.schedule_version = 0; // as in row_upstream_id()
             step->has_ended = true;
             report_run(chain, &row);
             expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&occurrence), row.root,

@@ -215,7 +215,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->serial = ++store->serial;
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     item->result.job = item->occurrence.job;
-    item->result.occurrence = occurrence_id_of_run(&item->occurrence);
+    item->result.occurrence = row_upstream_id(row, &item->occurrence);
     item->result.due_ms = item->occurrence.due_ms;
     item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
@@ -311,14 +311,26 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
     return false;
 }
 
+// Returns true if the task was still running when an edit removed `--spread all` from its job.
+static bool has_outlived_spread(const struct trigger_sources *sources, const struct job *job,
+                                const struct event_row *row)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), row_occurrence(row)->due_ms);
+    return row->kind == EVENT_ROW_RESULT && row_written_ms(row) > stamp_wall_ms(job->spec.since) &&
+           run_version_init_trigger(&version, sources->jobs, job, &key) &&
+           version.definition->spread == DEFINITION_SPREAD_ALL;
+}
+
 // Handles the end of one task, which does not end its run. Returns true if it is this node's task of a
 // per-node job, which other per-node jobs follow.
 static bool add_task(struct trigger_sources *sources, const struct event_row *row)
 {
     const struct ledger_occurrence *task = row_occurrence(row);
     const struct job *job = jobs_find(sources->jobs, task->job);
-    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != task->incarnation ||
-        !node_id_equal(&task->target, &row->signer))
+    if (!job || !job->row || job->incarnation != task->incarnation ||
+        !node_id_equal(&task->target, &row->signer) ||
+        !(job->spec.is_per_node || has_outlived_spread(sources, job, row)))
         return false;
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
@@ -326,7 +338,7 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
         summaries_note(sources, task, row_status(row));
-    return node_id_equal(&task->target, &sources->self->id);
+    return job->spec.is_per_node && node_id_equal(&task->target, &sources->self->id);
 }
 
 static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)

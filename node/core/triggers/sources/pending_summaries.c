@@ -1,5 +1,7 @@
 #include "node/core/triggers/sources/pending_summaries.h"
 
+#include "crdt/hlc_stamp.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/job_outcomes.h"
@@ -12,8 +14,12 @@
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-enum { GATHER_MS = 200 }; // tasks tend to end together, and one query then sees them all
+enum {
+    GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all
+    REPORT_MS = 24 * 3600 * 1000, // how long a run that was given up is reported
+};
 
 void summaries_deinit(struct summaries *summaries)
 {
@@ -36,40 +42,66 @@ struct summaries_item *summaries_find(const struct summaries *summaries, const s
     return NULL;
 }
 
+static bool has_summary(const struct completions *store, const struct summaries_item *item)
+{
+    for (size_t i = 0; i < store->count; i++)
+        if (is_same_run(&store->items[i]->occurrence, &item->run))
+            return true;
+    return false;
+}
+
 // Returns true if a downstream job may miss a run without this one's summary. A run that has not been checked
 // yet is often part of a burst of old records, so it is judged by the records that have arrived.
 static bool is_needed(struct trigger_sources *sources, const struct job *job,
                       const struct summaries_item *item)
 {
-    const struct completions *store = &sources->completions;
-    if (item->is_waiting)
-        return true;
-    if (!completions_is_awaited(sources, job->name, item->has_failure ? LEDGER_FAILED : LEDGER_OK))
-        return false;
-    for (size_t i = 0; i < store->count; i++)
-        if (is_same_run(&store->items[i]->occurrence, &item->run)) // its summary
-            return false;
-    return true;
+    return !has_summary(&sources->completions, item) &&
+           (item->is_waiting ||
+            completions_is_awaited(sources, job->name, item->has_failure ? LEDGER_FAILED : LEDGER_OK));
 }
 
-// Logs that the oldest run will get no summary from this node, and makes its job unhealthy if it needed one.
-static void drop_oldest(struct trigger_sources *sources)
+static struct reason explain(enum reason_code why)
 {
-    struct summaries *summaries = &sources->summaries;
-    const struct summaries_item oldest = summaries->items[0];
-    struct job *job = jobs_find(sources->jobs, oldest.run.job);
-    SORTED_REMOVE(summaries->items, summaries->count, 0);
-    if (!job || !job->row || job->incarnation != oldest.run.incarnation ||
-        !owner_is_replica(sources->jobs, job))
-        return; // this node would not have written the summary
-    const struct attempts_key key = attempts_key_of(&oldest.run, oldest.run.due_ms);
-    const struct reason reason = reason_make(REASON_SUMMARY_DROPPED, (uint32_t)SUMMARIES_COUNT_MAX);
-    event_log_write(sources->self, job, &key, reason.packed);
-    if (!is_needed(sources, job, &oldest))
+    return why == REASON_SUMMARY_DROPPED ? reason_make(why, (uint32_t)SUMMARIES_COUNT_MAX) : reason_make(why);
+}
+
+void summaries_give_up(struct trigger_sources *sources, const struct summaries_item *item,
+                       enum reason_code why)
+{
+    struct job *job = jobs_find(sources->jobs, item->run.job);
+    // A run that is waiting was checked by a replica. Any other may concern a node that writes no summaries.
+    if (!job || !job->row || job->incarnation != item->run.incarnation ||
+        !(item->is_waiting || owner_is_replica(sources->jobs, job)))
+        return;
+    const struct attempts_key key = attempts_key_of(&item->run, item->run.due_ms);
+    const struct reason reason = explain(why);
+    const bool is_lost = is_needed(sources, job, item);
+    if (is_lost || why == REASON_SUMMARY_DROPPED)
+        event_log_write(sources->self, job, &key, reason.packed);
+    if (!is_lost)
         return;
     outbox_notice(&sources->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
                   reason_text(reason.packed).text);
-    outcomes_add_unsummarized(sources->jobs, job);
+    outcomes_add_unsummarized(sources->jobs, job, why);
+}
+
+int64_t summaries_find_problem(const struct trigger_sources *sources, const struct job *job,
+                               struct reason *ret)
+{
+    const int64_t at_ms = job->outcomes.unsummarized_ms;
+    if (at_ms > sources->self->wall_ms - REPORT_MS && at_ms > stamp_wall_ms(job->row->active->stamp)) {
+        *ret = explain(job->outcomes.unsummarized_why);
+        return at_ms;
+    }
+    for (size_t i = 0; job->spec.is_per_node && i < sources->summaries.count; i++) {
+        const struct summaries_item *item = &sources->summaries.items[i];
+        if (item->is_late && item->run.incarnation == job->incarnation &&
+            strcmp(item->run.job, job->name) == 0 && !has_summary(&sources->completions, item)) {
+            *ret = reason_make(REASON_SUMMARY_AWAITS_NODE);
+            return item->succeeded_ms;
+        }
+    }
+    return 0;
 }
 
 void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
@@ -80,8 +112,10 @@ void summaries_note(struct trigger_sources *sources, const struct ledger_occurre
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
     struct summaries_item *item = summaries_find(summaries, &run);
-    if (!item && summaries->count == SUMMARIES_COUNT_MAX)
-        drop_oldest(sources);
+    if (!item && summaries->count == SUMMARIES_COUNT_MAX) {
+        summaries_give_up(sources, &summaries->items[0], REASON_SUMMARY_DROPPED);
+        SORTED_REMOVE(summaries->items, summaries->count, 0);
+    }
     if (!item) {
         item = APPEND(summaries->items, summaries->count, summaries->capacity);
         *item = (struct summaries_item){.run = run, .check_ms = UINT64_MAX};

@@ -36,6 +36,29 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
     return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, trigger->delay_ms);
 }
 
+int64_t cause_triggered_ms(const struct trigger_sources *sources, const struct job *job,
+                           const struct attempts_key *key)
+{
+    if (hash_is_zero(&key->cause))
+        return key->due_ms;
+    if (!attempts_is_event(key)) {
+        const struct table_run_request *row =
+            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        return row ? MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms) : 0;
+    }
+    const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
+    if (event)
+        return stamp_wall_ms(event->stamp);
+    const struct member_events_change *change = member_events_find(sources, &key->cause);
+    return change ? change->at_ms : completions_triggered_ms(sources, job, key);
+}
+
+int64_t cause_recorded_ms(const struct trigger_sources *sources, const struct attempts_key *key,
+                          int64_t triggered_ms)
+{
+    return !key->due_ms && triggered_ms < sources->self->wall_ms - CAUSE_PROMPT_MS ? triggered_ms : 0;
+}
+
 static struct ledger_root derive_root(const struct trigger_sources *sources, const struct job *job,
                                       const struct attempts_key *key)
 {

@@ -20,6 +20,7 @@ enum {
     CAUSE_HOUR_MS = 3660 * 1000,
     // How late a run that was triggered by an event, other than a boot, may still be started
     CAUSE_LATE_MS = 600 * 1000,
+    CAUSE_PROMPT_MS = 2000, // a run that is recorded this soon after its cause is shown as due at that moment
     CAUSE_BOOT_MS = 3600 * 1000, // how long a job that is due after a boot may wait until it can run
 };
 
@@ -49,6 +50,13 @@ size_t cause_count_recent(const struct trigger_sources *sources, const struct jo
 // otherwise the current time.
 int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *job,
                      const struct attempts_key *key);
+// Returns the wall time at which the occurrence became due: its due time, or the time of its run request,
+// event, member change or last upstream result. Returns 0 if that is unknown, and for other triggers.
+int64_t cause_triggered_ms(const struct trigger_sources *sources, const struct job *job,
+                           const struct attempts_key *key);
+// Returns the value of `triggered_ms` in a claim or skip record that is written now for the occurrence.
+int64_t cause_recorded_ms(const struct trigger_sources *sources, const struct attempts_key *key,
+                          int64_t triggered_ms);
 // Returns the root to store in the occurrence's records (proto/record/ledger_records.h). It is derived from
 // the trigger event for the first claim, and copied from that claim afterwards, when the event may have
 // expired.

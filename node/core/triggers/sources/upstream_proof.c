@@ -130,6 +130,14 @@ void completions_root(const struct trigger_sources *sources, const struct job *j
         *ret_root = found.root;
 }
 
+int64_t completions_triggered_ms(const struct trigger_sources *sources, const struct job *job,
+                                 const struct attempts_key *key)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    struct completions_found found;
+    return find_upstreams(sources, job, key, &view, &found) ? completions_last_end_ms(&view, &found) : 0;
+}
+
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {

@@ -23,6 +23,9 @@ bool completions_send(struct trigger_sources *sources, const struct job *job, co
 // Writes the root that the occurrence inherits from its upstream results, unless they are unknown.
 void completions_root(const struct trigger_sources *sources, const struct job *job,
                       const struct attempts_key *key, struct ledger_root *ret_root);
+// Returns the wall time at which the last upstream run that triggered the occurrence ended, or 0 if unknown.
+int64_t completions_triggered_ms(const struct trigger_sources *sources, const struct job *job,
+                                 const struct attempts_key *key);
 // Returns a reason that lists the upstream results that triggered the occurrence.
 struct reason completions_explain(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key);
