@@ -39,6 +39,7 @@ enum {
     LIMIT_NOT_NODE_COUNT_MAX = 32,
     LIMIT_ARGUMENT_COUNT_MAX = 256,
     LIMIT_ENVIRONMENT_COUNT_MAX = 128,
+    LIMIT_JOB_SECRET_COUNT_MAX = 16, // secrets that one job uses
     LIMIT_NEED_COUNT_MAX = 16,
     LIMIT_SETTLED_COUNT_MAX = 16,
     LIMIT_REPLACED_COUNT_MAX = 8, // earlier versions of a job whose runs may still finish

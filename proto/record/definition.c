@@ -175,6 +175,25 @@ static const struct codec_field INPUT_FIELDS[] = {
 static const struct codec_record INPUT = {CODEC_ROWS(INPUT_FIELDS, struct definition_input),
                                           .read = definition_check_input};
 
+static const struct codec_field SECRET_FIELDS[] = {
+    CODEC_TEXT(1, struct definition_secret, variable, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(2, struct definition_secret, name, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(3, struct definition_secret, is_file),
+};
+static const struct codec_record SECRET = {CODEC_ROWS(SECRET_FIELDS, struct definition_secret)};
+
+bool definition_sets_variable(const struct definition *definition, const char *variable)
+{
+    bool is_set = false;
+    for (size_t i = 0; i < definition->environment_count; i++)
+        is_set |= strcmp(definition->environment[i].key, variable) == 0;
+    for (size_t i = 0; i < definition->input_count; i++)
+        is_set |= strcmp(definition->inputs[i].variable, variable) == 0;
+    for (size_t i = 0; i < definition->secret_count; i++)
+        is_set |= strcmp(definition->secrets[i].variable, variable) == 0;
+    return is_set;
+}
+
 // Checks that variable names are valid and distinct. KATYDID_ names are reserved, so that a command can trust
 // them.
 static void definition_check_environment(struct codec *codec, const struct definition *definition)
@@ -184,6 +203,13 @@ static void definition_check_environment(struct codec *codec, const struct defin
         codec_check(codec, definition_is_variable(key));
         for (size_t k = 0; k < i; k++)
             codec_check(codec, strcmp(definition->environment[k].key, key) != 0);
+    }
+    struct definition earlier = *definition; // without the secret being checked and those after it
+    for (earlier.secret_count = 0; earlier.secret_count < definition->secret_count; earlier.secret_count++) {
+        const struct definition_secret *secret = &definition->secrets[earlier.secret_count];
+        codec_check(codec, definition_is_variable(secret->variable) &&
+                               name_is_valid(bytes_of_text(secret->name)) &&
+                               !definition_sets_variable(&earlier, secret->variable));
     }
 }
 
@@ -268,6 +294,8 @@ static const struct codec_field FIELDS[] = {
                 struct definition_pair, &VARIABLE),
     CODEC_PARTS(221, struct definition, inputs, input_count, LIMIT_INPUT_COUNT_MAX, struct definition_input,
                 &INPUT),
+    CODEC_PARTS(450, struct definition, secrets, secret_count, LIMIT_JOB_SECRET_COUNT_MAX,
+                struct definition_secret, &SECRET),
     CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ANY(39, struct definition, event_input),
 

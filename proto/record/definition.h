@@ -130,6 +130,12 @@ struct definition_input { // passes a value of an upstream job (step_values.h) t
     bool is_raw; // accept a value that fails values_is_plain()
 };
 
+struct definition_secret { // passes a secret to the command
+    const char *variable;
+    const char *name; // of a secret in the job's namespace
+    bool is_file;     // the variable holds the path of a file with the value, instead of the value
+};
+
 struct definition_blackout {
     // Cron expression, in the job's time zone, for when the blackout starts; NULL if it starts at from_ms
     const char *expression;
@@ -209,6 +215,9 @@ struct definition {
     // An entry in `environment` with the name of an input is the default for a missing value
     const struct definition_input *inputs;
     size_t input_count;
+    // The variables of secrets are distinct from each other and from those of `environment` and `inputs`
+    const struct definition_secret *secrets;
+    size_t secret_count;
     const char *standard_input; // text for stdin, or NULL for /dev/null
     bool event_input; // pass the triggering event's data on stdin; cannot be combined with standard_input
 
@@ -254,6 +263,9 @@ int64_t definition_catch_up_ms(const struct definition *definition, int64_t peri
 // Returns how many runs an event, membership or dependency trigger may start in an hour. For a dependency on
 // any of several jobs, the number applies to each of them.
 uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger);
+
+// Returns true if one of the job's `environment`, `inputs` or `secrets` sets this variable.
+bool definition_sets_variable(const struct definition *definition, const char *variable);
 
 // Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
 bool definition_allows_name(const struct definition *definition, const char *node);

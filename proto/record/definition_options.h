@@ -41,6 +41,7 @@ enum definition_preemptible {
     FIELD(23, WORD, overlap, DEFINITION_OVERLAP_TWICE)                                                       \
     FIELD(32, USER, user, 0)                                                                                 \
     FIELD(33, PATH, directory, 0)                                                                            \
+    FIELD(451, PATH, env_file, 0)                                                                            \
     FIELD(36, SPAN, time_limit_ms, LIMIT_PERIOD_MS_MAX)                                                      \
     FIELD(37, SPAN, grace_ms, LIMIT_PERIOD_MS_MAX)                                                           \
     FIELD(38, SIZE, output_limit_bytes, 256 * 1024 * 1024)                                                   \

@@ -6,6 +6,7 @@
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/jobfile/due_time_preview.h"
+#include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/arena_text.h"
@@ -144,9 +145,12 @@ static int check_main_option(const struct command_line *line, const struct job_f
 static int add_key(const struct command_line *line, const struct job_key *key, struct arena *arena,
                    struct job_file_node *map)
 {
-    if (key->option.argument && strchr(key->option.argument, '='))
+    const bool is_secret = key->field->kind == JOB_FIELD_SECRETS;
+    if (!is_secret && key->option.argument && strchr(key->option.argument, '='))
         return add_options_pairs(line, key->option.name, arena, map);
     struct job_file_node *node = value_of(line, key, arena);
+    if (node && is_secret) // as a map, so that `set` merges it with the job's other secrets
+        node = job_input_expand_secrets(node, key->field->max, arena);
     if (node && key->subkey && !(key->flags & JOB_KEY_REPLACES))
         node = job_keys_expand(key, node, arena);
     for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {

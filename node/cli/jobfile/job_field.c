@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/duration.h"
+#include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -281,6 +282,8 @@ bool job_field_read(struct job_reading *reading, const struct job_field *field, 
         return read_arguments(reading, node);
     case JOB_FIELD_ENVIRONMENT:
         return job_value_variables(value, node, &definition->environment, &definition->environment_count);
+    case JOB_FIELD_SECRETS:
+        return job_input_read_secrets(reading, node, field->max);
     case JOB_FIELD_NODES:
         return read_excluded_node(reading, node);
     case JOB_FIELD_CONDITION:
@@ -351,6 +354,8 @@ static void print_list(struct buffer *out, const struct job_field *field, const 
         yaml_writer_values(out, definition->not_nodes, definition->not_node_count);
     else if (field->kind == JOB_FIELD_ENVIRONMENT)
         yaml_writer_pairs(out, definition->environment, definition->environment_count);
+    else if (field->kind == JOB_FIELD_SECRETS)
+        job_input_print_secrets(out, definition, field->max);
     else if (field->kind == JOB_FIELD_CONDITION)
         print_condition(out, &definition->when, (enum conditions_kind)field->max);
     for (size_t i = 0; field->kind == JOB_FIELD_INSTANTS && i < trigger->instant_count; i++) {

@@ -71,3 +71,86 @@ void job_input_print(struct buffer *out, const void *record)
     }
     yaml_writer_pairs(out, pairs, definition->input_count);
 }
+
+// ---- secrets ----
+
+static const char FILE_SUFFIX[] = "_FILE";
+
+static const char *variable_of(const char *item, bool is_file, struct arena *arena)
+{
+    const size_t size = strcspn(item, "="), suffix_size = strlen(FILE_SUFFIX);
+    const bool has_suffix = size >= suffix_size && strcmp(item + size - suffix_size, FILE_SUFFIX) == 0;
+    return arena_text_format(arena, "%.*s%s", (int)size, item,
+                             is_file && !item[size] && !has_suffix ? FILE_SUFFIX : "");
+}
+
+struct job_file_node *job_input_expand_secrets(const struct job_file_node *items, bool is_file,
+                                               struct arena *arena)
+{
+    struct job_file_node *map = job_file_map(arena);
+    const struct job_file_node *item;
+    map->place = items->place;
+    for (size_t i = 0; (item = job_file_item(items, i)); i++) {
+        if (item->kind != JOB_FILE_SCALAR)
+            return NULL;
+        const char *equals = strchr(item->text, '=');
+        struct job_file_node *name = job_file_scalar(arena, equals ? equals + 1 : item->text);
+        name->place = item->place;
+        job_file_set(arena, map, variable_of(item->text, is_file, arena), name);
+        map->entries[map->count - 1].place = item->place;
+    }
+    return map;
+}
+
+// The messages never quote the name, because a user may have typed the value in its place.
+static bool add_secret(struct job_reading *reading, const struct job_file_node *node,
+                       const struct definition_secret *secret)
+{
+    struct definition *definition = reading->definition;
+    if (!name_is_valid(bytes_of_text(secret->name)))
+        return job_reading_fail(reading, node,
+                                "%.60s needs the name of a secret, not its value; store the value with "
+                                "`katydid secret set NAME`",
+                                secret->variable);
+    if (definition_sets_variable(definition, secret->variable))
+        return job_reading_fail(reading, node, "variable %.60s is already set by `env`, `input` or a secret",
+                                secret->variable);
+    if (definition->secret_count == LIMIT_JOB_SECRET_COUNT_MAX)
+        return job_reading_fail(reading, node, "more than %d secrets", LIMIT_JOB_SECRET_COUNT_MAX);
+    definition->secrets = job_file_extend(reading->value.arena, definition->secrets,
+                                          &definition->secret_count, secret, sizeof *secret);
+    return true;
+}
+
+bool job_input_read_secrets(struct job_reading *reading, const struct job_file_node *node, bool is_file)
+{
+    const struct job_file_node *map =
+        node->kind == JOB_FILE_MAP ? node : job_input_expand_secrets(node, is_file, reading->value.arena);
+    const struct definition_pair *pairs = NULL;
+    size_t count = 0;
+    if (!map)
+        return job_reading_fail(reading, node, "expected a list like [API_TOKEN] or a map like {TOKEN: api}");
+    for (size_t i = 0; i < map->count; i++)
+        if (!job_value_is_variable(map->entries[i].key))
+            return job_file_fail(reading->value.error, map->entries[i].place,
+                                 "`%.60s` is not a valid variable name; choose one with VARIABLE=NAME",
+                                 map->entries[i].key);
+    if (!job_value_variables(&reading->value, map, &pairs, &count))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!add_secret(reading, map->entries[i].value,
+                        &(struct definition_secret){pairs[i].key, pairs[i].value, is_file}))
+            return false;
+    return true;
+}
+
+void job_input_print_secrets(struct buffer *out, const struct definition *definition, bool is_file)
+{
+    struct definition_pair pairs[LIMIT_JOB_SECRET_COUNT_MAX] = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < definition->secret_count; i++)
+        if (definition->secrets[i].is_file == is_file)
+            pairs[count++] =
+                (struct definition_pair){definition->secrets[i].variable, definition->secrets[i].name};
+    yaml_writer_pairs(out, pairs, count);
+}

@@ -270,6 +270,15 @@ const struct job_key job_keys[] = {
      OPTION("directory", "PATH", "the working directory", .default_text = "the user's home directory")},
     {"env", NULL, TYPE(ENVIRONMENT, LIMIT_ENVIRONMENT_COUNT_MAX),
      OPTION("env", "K=V", "set an environment variable; every node can read its value", REPEATABLE)},
+    {"env_file", NULL, PLAIN(env_file),
+     OPTION("env-file", "PATH", "read variables from this file on the node at each start, as lines of "
+            "K=V; their values never leave the node")},
+    {"secrets", NULL, TYPE(SECRETS, false),
+     OPTION("secret", "[VAR=]NAME", "set the variable VAR, by default NAME, to the value of this secret; see "
+            "`katydid secret set`", REPEATABLE)},
+    {"secret_files", NULL, TYPE(SECRETS, true),
+     OPTION("secret-file", "[VAR=]NAME", "set the variable VAR, by default NAME_FILE, to the path of a file "
+            "in memory that holds this secret", REPEATABLE)},
     {"stdin", NULL, TYPE(TEXT, LIMIT_DEFINITION_SIZE_MAX),
      OPTION("stdin", "TEXT|event", "text for standard input; the word event passes the data of the "
             "triggering event", .default_text = "empty"),

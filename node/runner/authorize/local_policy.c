@@ -262,6 +262,8 @@ static bool allows(const struct policy *policy, const struct definition *definit
         evaluate(&evaluation, SUBJECT_ENV, definition->environment[i].key);
     for (size_t i = 0; i < definition->input_count; i++)
         evaluate(&evaluation, SUBJECT_ENV, definition->inputs[i].variable);
+    for (size_t i = 0; i < definition->secret_count; i++)
+        evaluate(&evaluation, SUBJECT_ENV, definition->secrets[i].variable);
     evaluate(&evaluation, SUBJECT_DIRECTORY, definition->directory);
     evaluate(&evaluation, SUBJECT_STDIN, definition->standard_input ? "text" : NULL);
     evaluate(&evaluation, SUBJECT_STDIN, definition->event_input ? "event" : NULL);

@@ -46,10 +46,11 @@ static void add_optional_text(struct hasher *hasher, const char *text)
 static struct hash hash_command(const struct definition *definition)
 {
     const char *const texts[] = {definition->user, definition->shell, definition->directory,
-                                 definition->standard_input};
+                                 definition->standard_input, definition->env_file};
     const uint64_t numbers[] = {definition->argument_count, definition->environment_count,
                                 definition->input_count,    definition->event_input,
-                                definition->privileges,     definition->background};
+                                definition->privileges,     definition->background,
+                                definition->secret_count};
     struct hasher hasher;
     hasher_start(&hasher, "katydid-runner-command");
     for (size_t i = 0; i < COUNT_OF(texts); i++)
@@ -67,6 +68,11 @@ static struct hash hash_command(const struct definition *definition)
         add_optional_text(&hasher, definition->inputs[i].job);
         add_optional_text(&hasher, definition->inputs[i].key);
         hasher_add_u64(&hasher, definition->inputs[i].is_raw);
+    }
+    for (size_t i = 0; i < definition->secret_count; i++) {
+        add_optional_text(&hasher, definition->secrets[i].variable);
+        add_optional_text(&hasher, definition->secrets[i].name);
+        hasher_add_u64(&hasher, definition->secrets[i].is_file);
     }
     return hasher_finish(&hasher);
 }

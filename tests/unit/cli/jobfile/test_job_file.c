@@ -599,6 +599,7 @@ static void failure_options_are_validated_and_exported(void **state)
     assert_round_trip(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
     assert_round_trip(LINE_3("{every: 5m, run: [x], total_limit: 90s, pause_after: 3}"));
     rejected(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
+    assert_round_trip(LINE_3("{every: 5m, run: [x], secrets: [A, B=b-1], secret_files: C, env_file: /e}"));
     assert_round_trip(LINE_3("{every: 5m, run: [x], success_pattern: 'done: *', failure_pattern: '[E] '}"));
     rejected(LINE_3("{every: 5m, run: [x], failure_pattern: \"^a\\nb\"}"), "no line break");
     rejected(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"),
