@@ -57,6 +57,13 @@ static bool has_open_rerun(const struct job *job, const struct attempts_row *due
     return open && due->key.due_ms && attempts_is_rerun(&job->attempts, &due->key, open->number);
 }
 
+// Returns true if the run was claimed after its due time, however briefly, instead of ahead of it.
+static bool is_open_and_claimed_late(const struct job *job, const struct attempts_row *due)
+{
+    return due->status == LEDGER_OPEN && due->attempt_count && due->key.due_ms &&
+           !jobs_is_task(job, &due->key.target) && attempts_first_claimed_ms(due) > due->key.due_ms;
+}
+
 // Returns true while the job works off due times that passed during an outage, on any node. The runs that
 // had to wait for those belong to the backlog too, unless the job takes so long that it would never shrink.
 static bool is_catching_up(const struct schedule *schedule, const struct job *job,
@@ -79,7 +86,7 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
              (can_shrink && due->key.due_ms &&
               due->key.due_ms == job->triggers[pending->key.trigger].behind_ms)))
             return true;
-        if (runs_all && has_open_rerun(job, due))
+        if (runs_all && (has_open_rerun(job, due) || (can_shrink && is_open_and_claimed_late(job, due))))
             return true;
         if (attempts_find_fanout(due) && rollout_awaits_nodes(due)) // a node that returned runs its task
             return true;

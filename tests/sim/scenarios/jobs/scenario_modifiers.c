@@ -110,6 +110,26 @@ static void missed_runs_are_caught_up_sequentially(void **state)
     scenario_end(sim);
 }
 
+// Due times of the last few seconds are claimed together, and do not count as missed.
+static void short_outage_skips_nothing_of_a_frequent_job(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(263, 1, TEN);
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job often = {
+        .name = "often", .every_ms = SECONDS(2), .catch_up = DEFINITION_CATCH_UP_ALL, .work = {"for=5"}};
+    scenario_define(node, &often);
+    for (uint64_t outage_ms = 2000; outage_ms < 9000; outage_ms += 700) {
+        sim_run(sim, SECONDS(10));
+        sim_node_power_cut(node);
+        sim_run(sim, outage_ms);
+        sim_node_switch_on(node);
+    }
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_count(node, "often", LEDGER_SKIPPED), 0);
+    scenario_end(sim);
+}
+
 static void late_runs_do_not_push_out_the_present_one(void **state)
 {
     (void)state;
@@ -570,6 +590,7 @@ int main(void)
         cmocka_unit_test(jitter_is_reported_separately_from_due_time),
         cmocka_unit_test(each_node_has_a_jitter_of_its_own),
         cmocka_unit_test(missed_runs_are_caught_up_sequentially),
+        cmocka_unit_test(short_outage_skips_nothing_of_a_frequent_job),
         cmocka_unit_test(late_runs_do_not_push_out_the_present_one),
         cmocka_unit_test(delay_by_the_last_late_run_is_worked_off_unless_the_job_is_too_slow),
         cmocka_unit_test(only_newest_of_many_missed_runs_are_caught_up),
