@@ -1,5 +1,6 @@
 #include "crdt/directory_node.h"
 
+#include "proto/record/definition.h"
 #include <string.h>
 
 int directory_node_compare(const struct tree_node *node, const void *id)
@@ -51,6 +52,11 @@ bool directory_node_matches(const struct directory_node *node, const struct labe
            (!name[0] || (!node->has_lost_name && strcmp(name, node->name) == 0));
 }
 
+bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition)
+{
+    return definition_selects(definition, node->name, &node->labels, node->is_worker);
+}
+
 int64_t directory_node_joined_ms(const struct directory_node *node)
 {
     int64_t joined_ms = 0;
@@ -96,21 +102,23 @@ int64_t directory_node_labelled_ms(const struct directory_node *node, const stru
 
 int64_t directory_node_matched_until_ms(const struct directory_node *node,
                                         bool (*matches)(const void *context, const char *name,
-                                                        const struct labels *labels),
+                                                        const struct labels *labels, bool is_worker),
                                         const void *context)
 {
-    if (matches(context, node->name, &node->labels))
+    if (matches(context, node->name, &node->labels, node->is_worker))
         return INT64_MAX;
     const struct directory_record *admission = node->admission;
     bool did_match =
-        admission && matches(context, admission->body.admission.name, &admission->invite->body.invite.labels);
+        admission && matches(context, admission->body.admission.name, &admission->invite->body.invite.labels,
+                             admission->invite->body.invite.is_worker);
     int64_t until_ms = 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;
         if (did_match)
             until_ms = record->body.node.at_ms ? MAX_OF(until_ms, record->body.node.at_ms) : INT64_MAX;
-        did_match = matches(context, record->body.node.name, &record->body.node.labels);
+        did_match =
+            matches(context, record->body.node.name, &record->body.node.labels, record->body.node.is_worker);
     }
     return until_ms;
 }

@@ -5,6 +5,8 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory_record.h"
 
+struct definition;
+
 enum { DIRECTORY_NODE_WEIGHT = 100 }; // weight of a node that has no node record
 
 struct directory_node {
@@ -45,16 +47,18 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
 // Returns true if the node has all labels of `where` and, unless `name` is empty, holds that name. A node
 // that has lost its name to another node does not hold it.
 bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name);
+// Returns true if the definition selects the node by its current name, labels and role.
+bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
 // Returns the time in Unix ms since which the node has had all `wanted` labels without interruption, or 0 if
 // it has had them from the start. The node must have them now.
 int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted);
-// Returns the time in Unix ms until which the node had a name and labels that `matches` accepts: 0 if it
-// never had, and INT64_MAX if it has them now or the change is undated.
+// Returns the time in Unix ms until which the node had a name, labels and role that `matches` accepts: 0 if
+// it never had, and INT64_MAX if it has them now or the change is undated.
 int64_t directory_node_matched_until_ms(const struct directory_node *node,
                                         bool (*matches)(const void *context, const char *name,
-                                                        const struct labels *labels),
+                                                        const struct labels *labels, bool is_worker),
                                         const void *context);
 // Recomputes all fields except `id` and `key` from the signed records about the node. At least one of those
 // records must make it a member (an admission or an operator-signed node record).

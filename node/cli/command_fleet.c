@@ -52,10 +52,12 @@ static const struct command_option AGENT[] = {
 
 static const struct command_option INVITE[] = {
     {"label", "K=V", .help = "give the new node this label, like site=berlin", .is_repeatable = true},
+    {"worker", NULL,
+     .help = "make the new node a worker: it runs only jobs with --workers and has no say on others"},
     {"uses", "N", .help = "how many nodes may join with the token", .default_text = "1"},
     {"expires", "DUR", .help = "how long the token is valid", .default_text = "24h"},
     {"replace", "NODE",
-     .help = "make the new node replace NODE and inherit its name, labels and pinned jobs"},
+     .help = "make the new node replace NODE and inherit its name, labels, role and pinned jobs"},
     {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
     {"revoke", NULL, .help = "revoke all valid tokens instead of creating one"},
 };

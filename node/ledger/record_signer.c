@@ -11,6 +11,7 @@ struct signer_statement signer_statement_of(const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     const bool is_result = row->kind == EVENT_ROW_RESULT;
+    const bool is_attempt_result = is_result && !row_is_summary(row);
     const bool is_bound = !node_id_is_zero(&of->target) && !spread_task_of(&of->target).count;
     const int64_t written_ms = row_written_ms(row);
     const int64_t started_ms =
@@ -19,15 +20,32 @@ struct signer_statement signer_statement_of(const struct event_row *row)
         .began_ms = of->due_ms ? row_last_due_ms(row) : started_ms,
         .written_ms = written_ms,
         .is_for_other_node = is_result && is_bound && !node_id_equal(&of->target, &row->signer),
+        .is_summary = row_is_summary(row),
+        .is_attempt_result = is_attempt_result,
+        .is_attempt_success =
+            is_attempt_result && (row_status(row) == LEDGER_OK || row->is.result.values.size),
         .is_open_to_all = row->kind == EVENT_ROW_SKIP ? reason_code(row->is.skip.reason) != REASON_SELF_PAUSED
                                                       : row_is_summary(row) && row_status(row) != LEDGER_OK &&
                                                             !row->is.result.values.size};
 }
 
-static bool selects(const void *context, const char *name, const struct labels *labels)
+struct subject { // a statement, and the version of the job by which it is judged
+    const struct signer_statement *statement;
+    const struct definition *definition;
+};
+
+// Returns true if a node with this name, these labels and this role may make the statement.
+static bool has_say(const void *context, const char *name, const struct labels *labels, bool is_worker)
 {
-    const struct definition *definition = context;
-    return labels_cover(labels, &definition->where) && definition_allows_name(definition, name);
+    const struct signer_statement *statement = ((const struct subject *)context)->statement;
+    const struct definition *definition = ((const struct subject *)context)->definition;
+    const bool is_selected = definition_selects(definition, name, labels, is_worker);
+    if (definition->node[0] || !definition_allows_workers(definition))
+        return is_selected;
+    const bool is_owned_by_peer = definition_lets_any_peer_own(definition);
+    if (is_worker)
+        return is_selected && !statement->is_summary && (statement->is_attempt_result || !is_owned_by_peer);
+    return is_selected || statement->is_summary || (is_owned_by_peer && !statement->is_attempt_success);
 }
 
 static enum signer_verdict judge_selection(const struct signer_statement *statement,
@@ -37,7 +55,8 @@ static enum signer_verdict judge_selection(const struct signer_statement *statem
     if (definition && definition->node[0] && signer->has_weak_name && signer->has_lost_name)
         return SIGNER_REFUSED;
     if (definition)
-        until_ms = MIN_OF(until_ms, directory_node_matched_until_ms(signer, selects, definition));
+        until_ms = MIN_OF(until_ms, directory_node_matched_until_ms(
+                                        signer, has_say, &(struct subject){statement, definition}));
     if (until_ms == INT64_MAX)
         return SIGNER_SELECTED;
     const int64_t limit_ms = definition && definition->time_limit_ms ? (int64_t)definition->time_limit_ms
@@ -58,7 +77,7 @@ enum signer_verdict signer_judge(const struct signer_statement *statement,
     if (statement->is_for_other_node)
         return SIGNER_REFUSED;
     const enum signer_verdict verdict = judge_selection(statement, signer, definition, until_ms);
-    if (verdict == SIGNER_SELECTED || !statement->is_open_to_all)
+    if (verdict == SIGNER_SELECTED || !statement->is_open_to_all || signer->is_worker)
         return verdict;
     return statement->is_too_old ? SIGNER_BYSTANDER : SIGNER_NOT_YET;
 }

@@ -1,13 +1,16 @@
 // record_signer.h - decides whether the signer of a claim, result, skip record or summary has a say on the
 // job (rule 7 in docs/protocol.md). The core and the runner both use this rule.
 //
-// - A record counts if the job's definition selects its signer, by name and labels. Any such node may own
-//   the job, so it may also claim, skip and summarize.
+// - A record counts if the job's definition selects its signer, by name, labels and role. Any such peer
+//   may own the job, so it may also claim, skip and summarize.
+// - A worker owns only a job that is pinned to it, and its own task of a job that runs on every node. Of any
+//   other job it may sign only results. Every peer may own or summarize such a job, but only a node that the
+//   job selects may report that an attempt succeeded.
 // - The result of a task that is bound to a node counts only from that node.
 // - A node that was selected before an edit or a change of its labels may not have heard of the change. Its
 //   records count for LIMIT_REPLACED_UNSIGNED_MS more, plus the job's time limit. Later ones are only
 //   history.
-// - Any other node is a bystander. If no selected node is available, a bystander records that runs did not
+// - Any other peer is a bystander. If no selected node is available, a bystander records that runs did not
 //   happen. That counts only for a run that is too old to start, and never pauses the job.
 //
 // Labels and definitions change, so the rule applies where a record is used, never where it is stored.
@@ -37,8 +40,11 @@ struct signer_statement { // the parts of a record that the rule reads
     // the record was written
     int64_t began_ms, written_ms;
     bool is_for_other_node; // the result of a task that is bound to another node than the signer
-    bool is_open_to_all;    // a bystander may write such a record
-    bool is_too_old;        // set by the caller: the run can no longer start
+    bool is_summary;
+    bool is_attempt_result;  // a result other than a summary
+    bool is_attempt_success; // such a result that is ok or has step values
+    bool is_open_to_all;     // a bystander may write such a record
+    bool is_too_old;         // set by the caller: the run can no longer start
 };
 
 // `row` must be a claim, result or skip record.

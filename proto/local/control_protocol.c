@@ -114,6 +114,7 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_TEXT(51, struct control_member, via, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(80, struct control_member, is_tcp_only),
     CODEC_ANY(81, struct control_member, lacks_zones),
+    CODEC_ANY(430, struct control_member, is_worker),
 };
 
 static const struct codec_field JOB_FIELDS[] = {

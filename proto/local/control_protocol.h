@@ -184,6 +184,7 @@ struct control_member {
     const char *address;
     struct labels labels;
     bool self, accepts_work, clock_trusted, clock_known;
+    bool is_worker;
     bool isolated;    // no other node responds to this node; set only for the local node
     bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
     bool lacks_zones; // the node lacks all zone data, or a zone that a job uses

@@ -31,6 +31,7 @@
     ROW(SELECTOR_MISMATCH, OTHER, "this node's labels do not match the selector") \
     ROW(WRONG_NODE, OTHER, "the job is for node {wanted}, but this is {node}") \
     ROW(NODE_EXCLUDED, OTHER, "the job must not run on {node}") \
+    ROW(WORKERS_NOT_ALLOWED, OTHER, "{node} is a worker, and the job lacks `workers: yes` (--workers)") \
     ROW(SHARD_COUNT_MISMATCH, OTHER, "the job has {expected:number} numbered tasks, not {count:number}") \
     ROW(ROLLOUT_TARGET_MISSING, OTHER, "the start request for a rolling run must name a target node") \
     /* Denials: limits */ \

@@ -383,10 +383,31 @@ bool definition_allows_name(const struct definition *definition, const char *nod
     return !definition->node[0] || strcmp(definition->node, node) == 0;
 }
 
+bool definition_allows_workers(const struct definition *definition)
+{
+    for (size_t i = 0; definition->workers && i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_ALERT)
+            return false;
+    return definition->workers == DEFINITION_WORKERS_YES;
+}
+
+bool definition_selects(const struct definition *definition, const char *name, const struct labels *labels,
+                        bool is_worker)
+{
+    return (!is_worker || definition_allows_workers(definition)) &&
+           labels_cover(labels, &definition->where) && definition_allows_name(definition, name);
+}
+
+bool definition_lets_any_peer_own(const struct definition *definition)
+{
+    return definition_allows_workers(definition) && !definition->node[0] &&
+           definition->spread != DEFINITION_SPREAD_ALL;
+}
+
 bool definition_chooses_nodes(const struct definition *definition)
 {
     return definition->node[0] || definition->where.count || definition->not_node_count ||
-           definition->prefer[0];
+           definition->prefer[0] || definition->workers;
 }
 
 uint32_t definition_priority(const struct definition *definition)

@@ -269,7 +269,16 @@ bool definition_sets_variable(const struct definition *definition, const char *v
 
 // Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
 bool definition_allows_name(const struct definition *definition, const char *node);
-// Returns true if the job restricts or prefers nodes by name or label.
+// Returns true if the job may run on workers. An alert channel never may, whatever its `workers` setting.
+bool definition_allows_workers(const struct definition *definition);
+// Returns true if the job may run on a node with this name, these labels and this role. Placement, the runner
+// and the rule on who may sign a job's records all decide by this function.
+bool definition_selects(const struct definition *definition, const char *name, const struct labels *labels,
+                        bool is_worker);
+// Returns true if any peer may own the job, even one that it does not select. Such a job may run on workers,
+// which own only the jobs that are pinned to them and their own tasks of `spread: all`.
+bool definition_lets_any_peer_own(const struct definition *definition);
+// Returns true if the job restricts, widens or prefers nodes by name, label or role.
 bool definition_chooses_nodes(const struct definition *definition);
 
 // Prefix that marks a time zone as a POSIX TZ rule, which needs no zone file. The prefix is required because

@@ -30,6 +30,7 @@ enum definition_retry_on { DEFINITION_RETRY_ON_ANY, DEFINITION_RETRY_ON_OTHER };
 enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINITION_IONICE_IDLE };
 enum definition_background { DEFINITION_BACKGROUND_KILL, DEFINITION_BACKGROUND_KEEP };
 enum definition_privileges { DEFINITION_PRIVILEGES_FIXED, DEFINITION_PRIVILEGES_GAIN };
+enum definition_workers { DEFINITION_WORKERS_NO, DEFINITION_WORKERS_YES };
 enum definition_preemptible {
     DEFINITION_PREEMPTIBLE_DEFAULT, // the node's queue discipline decides whether the run can be preempted
     DEFINITION_PREEMPTIBLE_YES,
@@ -48,6 +49,7 @@ enum definition_preemptible {
     FIELD(41, SPAN, jitter_ms, LIMIT_JITTER_MS_MAX)                                                          \
     FIELD(42, SPAN, max_clock_error_ms, LIMIT_PERIOD_MS_MAX)                                                 \
     FIELD(52, NAME, node, 0)                                                                                 \
+    FIELD(430, WORD, workers, DEFINITION_WORKERS_YES)                                                        \
     FIELD(53, WORD, busy, DEFINITION_BUSY_SKIP)                                                              \
     FIELD(54, WORD, on_lost, DEFINITION_ON_LOST_REPORT)                                                      \
     FIELD(61, TEXT, note, LIMIT_TEXT_SIZE_MAX)                                                               \

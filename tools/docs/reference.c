@@ -185,6 +185,8 @@ static struct print_text describe_type(const struct job_key *row)
     bool has_choices = argument && strchr(argument, '|');
     if (kind == JOB_FIELD_TEXT && row->option.name && !argument) // a switch
         return print_format("`true`");
+    if (kind == JOB_FIELD_WORD && !argument)
+        return print_format("`yes|no`");
     if (kind == JOB_FIELD_WORDS)
         return print_format("one or a list of `%s`", argument);
     if (!NAMES[kind] || (kind == JOB_FIELD_TEXT && has_choices))

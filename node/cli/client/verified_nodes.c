@@ -154,6 +154,19 @@ int nodes_check_unique(const struct directory *directory, const char *text, cons
     return COMMAND_DONE;
 }
 
+int nodes_fit_pin(struct session *session, struct definition *definition)
+{
+    if (!definition->node[0] || definition->workers)
+        return COMMAND_DONE;
+    if (!directory_next(&session->directory, NULL))
+        RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        if (node->is_worker && !node->is_revoked && !node->has_lost_name &&
+            strcmp(node->name, definition->node) == 0)
+            definition->workers = DEFINITION_WORKERS_YES;
+    return COMMAND_DONE;
+}
+
 int nodes_check_scope(const struct session *session, const struct labels *labels)
 {
     const struct signer *signer = &session->signer;

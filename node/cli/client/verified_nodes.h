@@ -24,6 +24,9 @@ int nodes_load(struct session *session) WARN_UNUSED;
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
+// Sets `workers` in a definition that is pinned to a worker. Loads the node records if necessary.
+int nodes_fit_pin(struct session *session, struct definition *definition) WARN_UNUSED;
+
 // Checks that the operator has permission to invite a node that has these labels.
 int nodes_check_scope(const struct session *session, const struct labels *labels) WARN_UNUSED;
 // Checks that the operator's key has no restrictions, which it needs to label, replace, restore or expel a

@@ -56,8 +56,9 @@ static bool tries_more(const struct definition *definition, const struct definit
 
 static bool selects_same_nodes(const struct definition *a, const struct definition *b)
 {
-    bool is_same = strcmp(a->node, b->node) == 0 && a->where.count == b->where.count &&
-                   labels_cover(&a->where, &b->where) && a->not_node_count == b->not_node_count;
+    bool is_same = strcmp(a->node, b->node) == 0 && a->workers == b->workers &&
+                   a->where.count == b->where.count && labels_cover(&a->where, &b->where) &&
+                   a->not_node_count == b->not_node_count;
     for (size_t i = 0; is_same && i < a->not_node_count; i++)
         is_same = strcmp(a->not_nodes[i], b->not_nodes[i]) == 0;
     return is_same;

@@ -73,6 +73,21 @@ static void print_growth(struct buffer *out, const void *record)
         buffer_add_format(out, "%.10g", definition->retry_growth_milli / 1000.0);
 }
 
+static bool read_workers(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *text = node->text ? node->text : "";
+    const bool is_yes = strcmp(text, "yes") == 0 || strcmp(text, "true") == 0;
+    reading->definition->workers = is_yes ? DEFINITION_WORKERS_YES : DEFINITION_WORKERS_NO;
+    return is_yes || strcmp(text, "no") == 0 || strcmp(text, "false") == 0 ||
+           job_reading_fail(reading, node, "expected yes or no");
+}
+
+static void print_workers(struct buffer *out, const void *record)
+{
+    if (((const struct definition *)record)->workers)
+        buffer_add_text(out, "yes");
+}
+
 // ---- the table ----
 
 #define MEMBER(type, member) offsetof(struct type, member), sizeof(((struct type *)0)->member)
@@ -294,6 +309,10 @@ const struct job_key job_keys[] = {
     {"node", NULL, PLAIN(node), OPTION("node", "NAME", "run only on this node")},
     {"prefer", NULL, PLAIN(prefer),
      OPTION("prefer", "NAME", "run on this node, and on another only while this one is offline")},
+    {"workers", NULL, PLAIN(workers),
+     OPTION("workers", NULL, "let the job run on workers too",
+            .default_text = "only if the job is pinned to a worker"),
+     .read = read_workers, .print = print_workers},
     {"when", NULL, TYPE(MAP, 0),
      OPTION("when", "K=V", "wait, up to the wait limit, until the node meets a condition: mains=yes, "
             "battery=30, load_below=2, temperature_below=70, memory_pressure_below=10, io_pressure_below=10, "

@@ -173,6 +173,10 @@ int set_options_read(const struct command_line *line, const struct definition *b
     RETURN_IF_ERROR(change(line, arena, map));
     if (!job_schema_read(map, &context, arena, &job, &error))
         return add_options_print_error(&error);
+    // A pin to a worker implies `workers`. Without that pin, the setting would open the job to all workers.
+    if (before->node[0] && strcmp(before->node, job.definition.node) != 0 &&
+        !command_line_has(line, "workers"))
+        job.definition.workers = DEFINITION_WORKERS_NO;
     job_change_keep_anchors(&job, before);
     *ret_job = job;
     return COMMAND_DONE;

@@ -102,6 +102,9 @@ static int check_node(const struct session *session, const struct directory_node
     if (!labels_cover(&node->labels, &definition->where))
         return print_failure("--on %s: the node lacks labels that %s requires; see `katydid show %s`",
                              node->name, job, job);
+    if (!directory_node_is_selected(node, definition))
+        return print_failure("--on %s: the node is a worker; allow workers with `katydid set %s --workers`",
+                             node->name, job);
     if (definition->fanout.kind == SPREAD_NODES)
         return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
                              (unsigned)definition->fanout.count);

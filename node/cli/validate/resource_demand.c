@@ -44,8 +44,7 @@ bool demand_may_run(const struct signer *signer, const struct definition *defini
 {
     const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
     return labels_cover(&member->labels, &scope->labels) &&
-           labels_cover(&member->labels, &definition->where) &&
-           definition_allows_name(definition, member->name);
+           definition_selects(definition, member->name, &member->labels, member->is_worker);
 }
 
 // Returns how far the node falls short of the resources that a job needs. For each resource, the missing

@@ -142,7 +142,8 @@ static void write_summary(struct api *api, const struct job *job, const struct s
 // writes the summary, except of a success, which would not count (ledger/record_signer.h).
 static bool is_writer(const struct api *api, const struct job *job, enum ledger_status status)
 {
-    const struct signer_statement now = {.began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms};
+    const struct signer_statement now = {
+        .began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms, .is_summary = true};
     struct owner_rank rank;
     owner_rank(api->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < rank.count; i++) {

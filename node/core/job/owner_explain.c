@@ -99,6 +99,8 @@ static struct reason explain_node(const struct explainer *state, const struct di
     }
     if (!definition_allows_name(state->definition, node->name))
         return reason_make(REASON_NODE_RULED_OUT, node->name);
+    if (!directory_node_is_selected(node, state->definition))
+        return reason_make(REASON_WORKERS_NOT_ALLOWED, node->name);
     const char *feature = jobs_find_missing_feature(jobs->fleet, state->definition, &node->id);
     if (feature)
         return reason_make(REASON_OWNER_TOO_OLD, feature, node->name);

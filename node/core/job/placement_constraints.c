@@ -51,11 +51,10 @@ bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *n
         (!reach->is_beyond_scope && !permission_reaches(&reach->scope, &node->labels)))
         return false;
     if (!definition)
-        return true;
-    if (!labels_cover(&node->labels, &definition->where) ||
-        jobs_find_shortage(reach->fleet, definition, &node->id))
-        return false;
-    return definition_allows_name(definition, node->name) && !(definition->node[0] && node->has_lost_name);
+        return !node->is_worker;
+    return directory_node_is_selected(node, definition) &&
+           !jobs_find_shortage(reach->fleet, definition, &node->id) &&
+           !(definition->node[0] && node->has_lost_name);
 }
 
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)

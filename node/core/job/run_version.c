@@ -118,8 +118,7 @@ static bool allows_self(const struct subject *of, const struct definition *repla
                         ? !replaced->fanout.kind
                         : spread_task_of(target).number || node_id_equal(target, &self->id);
     const struct directory_node *node = directory_find(&self->directory, &self->id);
-    return !is_local || (node && labels_cover(&node->labels, &replaced->where) &&
-                         definition_allows_name(replaced, node->name));
+    return !is_local || (node && directory_node_is_selected(node, replaced));
 }
 
 // Returns false for a retry that only the current definition asks for.

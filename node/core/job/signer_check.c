@@ -89,7 +89,7 @@ enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row
         return SIGNER_NOT_YET;
     // Nearly every record is decided by the current version, which needs no decoding.
     if (job && job->row && versions->active &&
-        (job->spec.runs_anywhere ||
+        ((job->spec.runs_anywhere && !signer->is_worker) ||
          signer_judge(&statement, signer, jobs_definition(jobs, job), INT64_MAX) == SIGNER_SELECTED))
         return SIGNER_SELECTED;
     statement.is_too_old = statement.is_open_to_all && versions->active ? is_too_old(jobs, job, row) : true;

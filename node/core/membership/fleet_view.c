@@ -325,6 +325,7 @@ void fleet_show_member(const struct fleet *fleet, const struct directory_node *n
                                           .state = state_of(fleet, &node->id),
                                           .address = address,
                                           .labels = node->labels,
+                                          .is_worker = node->is_worker,
                                           .via = "",
                                           .version = ""};
     const struct members_node *member = gossip_find(fleet->gossip, &node->id);

@@ -129,8 +129,7 @@ static bool is_absent(const struct fanout *fanout, const struct node_id *id)
 
 static bool is_selected(const struct definition *version, const struct directory_node *node)
 {
-    return !version ||
-           (labels_cover(&node->labels, &version->where) && definition_allows_name(version, node->name));
+    return !version || directory_node_is_selected(node, version);
 }
 
 // Lists the remaining tasks of a rolling run, one for each eligible node that was in the fleet when the run

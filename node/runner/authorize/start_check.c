@@ -189,16 +189,18 @@ static int rule_permission(struct check *check)
     return outcome ? outcome : verify_user(check);
 }
 
-// Checks that the job's label selector and node names match this node.
+// Checks that the job's label selector, node names and `workers` setting match this node.
 static int verify_placement(struct check *check, const struct definition *definition)
 {
+    if (directory_node_is_selected(check->self, definition))
+        return 0;
     if (!labels_cover(&check->self->labels, &definition->where))
         return check_deny(check, REASON_SELECTOR_MISMATCH);
     if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
         return check_deny(check, REASON_WRONG_NODE, definition->node, check->self->name);
     if (!definition_allows_name(definition, check->self->name))
         return check_deny(check, REASON_NODE_EXCLUDED, check->self->name);
-    return 0;
+    return check_deny(check, REASON_WORKERS_NOT_ALLOWED, check->self->name);
 }
 
 // Checks that the start names a valid task. A fan-out run has no command of its own; only its tasks do.

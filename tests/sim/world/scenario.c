@@ -29,7 +29,16 @@ int64_t scenario_time(const char *text)
 
 struct sim *scenario_begin(uint64_t seed, size_t node_count, const char *text)
 {
+    return scenario_begin_with_workers(seed, node_count, 0, text);
+}
+
+struct sim *scenario_begin_with_workers(uint64_t seed, size_t peer_count, size_t worker_count,
+                                        const char *text)
+{
+    const size_t node_count = peer_count + worker_count;
     struct sim *sim = sim_new(seed, node_count, scenario_time(text));
+    for (size_t i = peer_count; i < node_count; i++)
+        sim_fleet_make_worker(sim->fleet, i);
     for (size_t i = 0; i < node_count; i++)
         sim_node_switch_on(sim->nodes[i]);
     sim_run(sim, node_count == 1 ? 2000 : SETTLE_MS);

@@ -58,7 +58,7 @@ static void make_identity(struct sim_fleet *fleet, size_t index)
     identity->first_address = identity->address;
 }
 
-static void sign_node(struct sim_fleet *fleet, size_t index)
+static void sign_node(struct sim_fleet *fleet, size_t index, bool is_worker)
 {
     const struct sim_identity *identity = &fleet->identities[index];
     struct label labels[] = {{"all", "yes"}, {"number", ""}};
@@ -66,6 +66,7 @@ static void sign_node(struct sim_fleet *fleet, size_t index)
     struct node_record record = {.node_key = identity->signer.key,
                                  .labels = {labels, COUNT_OF(labels)},
                                  .weight = 100,
+                                 .is_worker = is_worker,
                                  .serial = 1,
                                  .authority_number = 1};
     memcpy(record.name, identity->name, sizeof record.name);
@@ -121,13 +122,23 @@ struct sim_fleet *sim_fleet_new(size_t node_count)
     for (size_t i = 0; i < node_count; i++)
         make_identity(fleet, i);
     for (size_t i = 0; i < node_count; i++)
-        sign_node(fleet, i);
+        sign_node(fleet, i, false);
     return fleet;
 }
 
 const struct sim_record *sim_fleet_record_of(const struct sim_fleet *fleet, size_t node, size_t which)
 {
     return &fleet->records[TRUST_RECORDS + SIM_FLEET_NODE_RECORDS * node + which];
+}
+
+void sim_fleet_make_worker(struct sim_fleet *fleet, size_t node)
+{
+    const size_t count = fleet->record_count;
+    fleet->record_count = TRUST_RECORDS + SIM_FLEET_NODE_RECORDS * node;
+    for (size_t i = 0; i < SIM_FLEET_NODE_RECORDS; i++)
+        buffer_deinit(&fleet->records[fleet->record_count + i].envelope);
+    sign_node(fleet, node, true);
+    fleet->record_count = count;
 }
 
 void sim_fleet_make_late(struct sim_fleet *fleet, size_t first_late)

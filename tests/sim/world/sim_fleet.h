@@ -45,6 +45,8 @@ const struct sim_record *sim_fleet_record_of(const struct sim_fleet *fleet, size
 // join date, as joining by token does, and change nothing else.
 void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t at_ms,
                             struct sim_record out[2]);
+// Makes the node a worker. Call this before any node is switched on.
+void sim_fleet_make_worker(struct sim_fleet *fleet, size_t node);
 // Marks the nodes from `first_late` on as not yet joined. Only they and later joiners have their records.
 void sim_fleet_make_late(struct sim_fleet *fleet, size_t first_late);
 // Returns whether a fleet record is on the node's disk from the start.

@@ -167,6 +167,7 @@ static void name_nodes(const struct sim_job *job, struct definition *definition)
     snprintf(definition->node, sizeof definition->node, "%s", job->node ? job->node : "");
     snprintf(definition->prefer, sizeof definition->prefer, "%s", job->prefer ? job->prefer : "");
     definition->where = job->where;
+    definition->workers = job->workers;
     definition->nodes_since = (uint64_t)job->nodes_since_ms << 16;
     definition->not_nodes = &job->not_node;
     definition->not_node_count = job->not_node != NULL;

@@ -40,7 +40,10 @@ static int read_options(const struct command_line *line, struct inviting *inviti
     struct invite *invite = &inviting->invite;
     const char *uses = command_line_find(line, "uses");
     uint64_t duration_ms = EXPIRES_MS_DEFAULT;
-    *invite = (struct invite){.name_pattern = "*", .made_ms = clock_wall_ms(), .uses = 1};
+    *invite = (struct invite){.name_pattern = "*",
+                              .made_ms = clock_wall_ms(),
+                              .uses = 1,
+                              .is_worker = command_line_has(line, "worker")};
     RETURN_IF_ERROR(option_labels(line, &inviting->arena, &invite->labels));
     if (uses && !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
         return print_usage("--uses %s: expected a number from 1 to %d", uses, LIMIT_MEMBER_COUNT_MAX);
@@ -62,12 +65,15 @@ static int load_key(struct inviting *inviting)
     if (!self || !self->has_keys || self->is_revoked)
         return print_failure("the agent cannot prove that its node belongs to the fleet%s",
                              self && self->is_revoked ? ": it was expelled" : "; do not trust it");
+    if (self->is_worker)
+        return print_failure("%s is a worker, and workers cannot invite nodes; run this on a peer",
+                             self->name);
     inviting->token.inviter_key = self->datagram_key;
     return COMMAND_DONE;
 }
 
-// Handles --replace. The new node inherits the old node's name and labels, and the old node's key is revoked
-// when the new one joins.
+// Handles --replace. The new node inherits the old node's name, labels and role, and the old node's key is
+// revoked when the new one joins.
 static int plan_replacement(const struct command_line *line, struct inviting *inviting)
 {
     const char *name = command_line_find(line, "replace");
@@ -79,6 +85,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     if (node_id_equal(&node->id, &inviting->invite.inviter))
         return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
     inviting->invite.name_pattern = node->name;
+    inviting->invite.is_worker |= node->is_worker;
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
     if (!node->is_revoked)
@@ -162,8 +169,9 @@ static void print_token(const struct command_line *line, const struct inviting *
     } else {
         print_line("%.*s", (int)text.size, (const char *)text.data);
         print_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
-                     "machine%s and expires %s",
-                     inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
+                     "%s%s and expires %s",
+                     inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
+                     inviting->invite.uses == 1 ? "" : "s",
                      print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
         if (inviting->expels.size)
             print_notice("once the token is used, the current %s will be expelled",

@@ -9,6 +9,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -182,6 +183,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job->definition, arena));
+    RETURN_IF_ERROR(nodes_fit_pin(&session, &job->definition));
     RETURN_IF_ERROR(session_find_job(&session, name));
     if (session.view.row)
         return print_failure(

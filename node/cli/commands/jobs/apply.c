@@ -9,6 +9,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -157,6 +158,7 @@ static int plan_job(void *context, const struct job_view *view)
     bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
+        RETURN_IF_ERROR(nodes_fit_pin(&plan->session, &job->definition));
         is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     }
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;

@@ -11,6 +11,7 @@
 #include "node/cli/client/active_runs.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/diff.h"
@@ -141,6 +142,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
     RETURN_IF_ERROR(sign_fit_definition(signer, definition, &editing->set.arena));
+    RETURN_IF_ERROR(nodes_fit_pin(editing->session, definition));
     if (is_unchanged(editing, definition))
         return COMMAND_DONE;
     const struct active_runs active = active_runs_fetch(&editing->session->client, editing->view->job);
