@@ -216,7 +216,7 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
 {
     if (envelope_parse(input, &arrival->envelope) != 0)
         return TABLE_MALFORMED;
-    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_RUN_REQUEST)
+    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_SECRET)
         return TABLE_WRONG_KIND;
     const struct authority_log_operator *signer =
         authority_log_find_operator(arrival->log, &arrival->envelope.signer);
@@ -258,7 +258,8 @@ static int arrival_store(struct table *table, struct arrival *arrival)
         add_request(table, record);
         return 0;
     }
-    struct table_job_key key = {arrival->fields.namespace_name, arrival->fields.name};
+    struct table_job_key key = {arrival->fields.namespace_name, arrival->fields.name,
+                                arrival->fields.is_secret};
     return add_to_job(table, record, &key);
 }
 
@@ -271,10 +272,11 @@ static int check_submission(const struct table *table, const struct arrival *arr
         return TABLE_AHEAD;
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
         return 0;
-    const struct table_job *job = table_find_job(table, fields->namespace_name, fields->name);
+    const struct table_job_key key = {fields->namespace_name, fields->name, fields->is_secret};
+    const struct table_job *job = tree_find(&table->jobs, &key);
     uint64_t incarnation = job ? job->incarnation : 0,
              version = job && job->active ? job->active->version : 0;
-    if (fields->kind == TABLE_RECORD_DEFINITION) {
+    if (fields->kind == TABLE_RECORD_DEFINITION || fields->kind == TABLE_RECORD_SECRET) {
         bool is_edit =
             incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
         bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;

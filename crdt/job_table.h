@@ -1,5 +1,5 @@
-// job_table.h - the replicated job table (a CRDT): job definitions, pauses, resumes, deletions and run
-// requests.
+// job_table.h - the replicated job table (a CRDT): job definitions, secrets, pauses, resumes, deletions and
+// run requests.
 //
 // Every node holds the same set of signed records. Each is verified and authorized (crdt/permission_check.h)
 // on entry; crdt/table_job_merge.h derives a job's state from its records. Merging is set union and never
@@ -29,7 +29,7 @@ enum { TABLE_PRUNE_COUNT = 512 };
 
 struct table {
     struct tree records;  // struct table_record, by record id
-    struct tree jobs;     // struct table_job, by name
+    struct tree jobs;     // struct table_job, by name; the secrets follow the jobs
     struct tree requests; // struct table_run_request, by record id
     struct fingerprint live;
     uint64_t generation;       // incremented when the records in effect, or their permissions, change
@@ -101,6 +101,11 @@ const struct definition *table_definition(const struct table *table, struct tabl
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
 // Iterates over jobs in name order, skipping those that have no record in effect. Pass NULL to get the first.
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);
+// Like table_find_job() and table_next_job(), for secrets.
+struct table_job *table_find_secret(const struct table *table, const char *namespace_name, const char *name);
+struct table_job *table_next_secret(const struct table *table, const struct table_job *last);
+// Iterates over the jobs and then the secrets.
+struct table_job *table_next_entry(const struct table *table, const struct table_job *last);
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id);
 // Iterates over the run requests that are in effect, in record id order, including those whose signer has
 // lost permission. Pass NULL to get the first.
@@ -109,8 +114,8 @@ const struct table_run_request *table_next_run_request(const struct table *table
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
 bool table_run_request_is_denied(const struct table_run_request *request);
 
-// Pops the next job that has changed (or was deleted), or returns NULL. Several changes to a job are reported
-// once.
+// Pops the next job or secret that has changed (or was deleted), or returns NULL. Several changes are
+// reported once.
 struct table_job *table_pop_changed_job(struct table *table);
 // Pops the next run request that is new or whose permission changed, or returns NULL.
 const struct table_run_request *table_pop_changed_run_request(struct table *table);

@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "proto/record/definition.h"
+#include "proto/record/secret_record.h"
 
 bool permission_is_in_scope(const struct scope *scope, const struct permission_request *request)
 {
@@ -37,6 +38,14 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .priority = definition_priority(definition),
                                        .stamp = definition->stamp,
                                        .authority_number = definition->authority_number};
+}
+
+struct permission_request permission_for_secret(const struct secret *secret)
+{
+    return (struct permission_request){.action = SCOPE_DEFINE,
+                                       .namespace_name = secret->namespace_name,
+                                       .stamp = secret->stamp,
+                                       .authority_number = secret->authority_number};
 }
 
 // Returns true if the operator has lost the permission for a record, and the grant that withdrew it does not

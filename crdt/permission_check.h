@@ -42,10 +42,13 @@ struct permission_request {
 };
 
 struct definition;
+struct secret;
 
 // Returns the permissions needed to sign a definition; the result points into it. The job's own selector must
 // include the signer's labels, so that the job stays on those nodes when another operator signs it again.
 struct permission_request permission_for_definition(const struct definition *definition);
+// Returns the permissions needed to sign a secret: `define` in its namespace. The result points into it.
+struct permission_request permission_for_secret(const struct secret *secret);
 // Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
 // empty) can run anything, so it also needs permission to define jobs as that user.
 struct permission_request permission_for_run_request(const char *namespace_name, const char *user,

@@ -1,16 +1,20 @@
 #include "crdt/table_job_merge.h"
 
 #include "crdt/hlc_stamp.h"
+#include "proto/record/secret_record.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 struct table_job_decoded {
-    struct table_job_cache *cache;
+    struct table_job_cache *cache; // NULL for a secret, which stays decoded until it changes
     struct table_job_decoded *newer, *older;
     struct table_job *job;
     struct arena arena;
-    struct definition definition;
+    union {
+        struct definition definition;
+        struct secret secret;
+    };
 };
 
 // --- definition cache --------------------------------------------------------
@@ -36,7 +40,8 @@ static void cache_evict(struct table_job *job)
 {
     if (!job->decoded)
         return;
-    cache_remove(job->decoded);
+    if (job->decoded->cache)
+        cache_remove(job->decoded);
     arena_deinit(&job->decoded->arena);
     free(job->decoded);
     job->decoded = NULL;
@@ -59,6 +64,18 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
     return &job->decoded->definition;
 }
 
+const struct secret *table_job_secret(struct table_job *entry)
+{
+    assert(entry->is_secret);
+    if (entry->active && !entry->decoded) {
+        struct table_job_decoded *decoded = entry->decoded = base_alloc(1, sizeof *decoded);
+        int outcome =
+            secret_decode(table_record_envelope(entry->active).body, &decoded->arena, &decoded->secret);
+        assert(outcome == 0);
+    }
+    return entry->active ? &entry->decoded->secret : NULL;
+}
+
 // --- the job and its record list ---------------------------------------------
 
 struct table_job *table_job_new(const struct table_job_key *key)
@@ -66,6 +83,7 @@ struct table_job *table_job_new(const struct table_job_key *key)
     size_t namespace_size = strlen(key->namespace_name) + 1, name_size = strlen(key->name) + 1;
     assert(namespace_size <= NAME_SIZE && name_size <= NAME_SIZE);
     struct table_job *job = base_alloc(1, sizeof *job + namespace_size + name_size);
+    job->is_secret = key->is_secret;
     job->name_offset = (uint8_t)namespace_size;
     memcpy(job->names, key->namespace_name, namespace_size);
     memcpy(job->names + namespace_size, key->name, name_size);
@@ -87,13 +105,15 @@ void table_job_free(struct table_job *job)
 
 struct table_job_key table_job_get_key(const struct table_job *job)
 {
-    return (struct table_job_key){job->names, job->names + job->name_offset};
+    return (struct table_job_key){job->names, job->names + job->name_offset, job->is_secret};
 }
 
 int table_job_compare(const struct tree_node *node, const void *key)
 {
     struct table_job_key mine = table_job_get_key((const struct table_job *)(const void *)node);
     const struct table_job_key *wanted = key;
+    if (mine.is_secret != wanted->is_secret)
+        return mine.is_secret ? 1 : -1;
     int order = strcmp(mine.namespace_name, wanted->namespace_name);
     return order ? order : strcmp(mine.name, wanted->name);
 }
@@ -200,6 +220,7 @@ static bool should_be_live(const struct derived *derived, const struct table_rec
         return false;
     switch (record->kind) {
     case TABLE_RECORD_DEFINITION:
+    case TABLE_RECORD_SECRET:
         return derived->active && record->incarnation == derived->incarnation &&
                is_concurrent(derived->active, record);
     case TABLE_RECORD_PAUSE:
@@ -213,7 +234,8 @@ static bool should_be_live(const struct derived *derived, const struct table_rec
 
 static void derived_init(struct derived *derived, const struct table_job *job)
 {
-    const struct table_record *definition = find_first(job, TABLE_RECORD_DEFINITION);
+    const struct table_record *definition =
+        find_first(job, job->is_secret ? TABLE_RECORD_SECRET : TABLE_RECORD_DEFINITION);
     *derived = (struct derived){.last_delete = find_first(job, TABLE_RECORD_DELETE)};
     if (definition)
         derived->incarnation = definition->incarnation;
@@ -239,7 +261,7 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
         is_changed |= table_record_set_live(record, should_be_live(&derived, record), live);
         if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
             job->open_pause_count++;
-        if (record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active)
+        if (record->is_live && table_record_is_versioned(record) && record != job->active)
             job->conflict_count++;
     }
     free(derived.lifted);
@@ -251,7 +273,7 @@ struct table_record *table_job_find_surplus(const struct table_job *job)
     struct table_record *lowest = NULL;
     size_t count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
-        if (record->kind != TABLE_RECORD_DEFINITION || record->is_live)
+        if (!table_record_is_versioned(record) || record->is_live)
             continue;
         lowest = record;
         count++;
@@ -339,7 +361,7 @@ const struct table_record *table_job_next_conflict(const struct table_job *job,
                                                    const struct table_record *last)
 {
     const struct table_record *record = table_job_next_record(job, last);
-    while (record && !(record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active))
+    while (record && !(record->is_live && table_record_is_versioned(record) && record != job->active))
         record = record->next;
     return record;
 }

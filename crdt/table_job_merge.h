@@ -9,6 +9,7 @@
 // The live records determine this state: the active definition, conflicts, open pauses, resumes and the
 // highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
 // revocation can invalidate the records that superseded them.
+// A secret is an entry of the same type, with secret records in place of definitions and a name of its own.
 // Incarnations are the causal lengths of Yu & Rostad, "A Low-Cost Set CRDT", 2020.
 #ifndef CRDT_TABLE_JOB_MERGE_H
 #define CRDT_TABLE_JOB_MERGE_H
@@ -20,6 +21,7 @@ enum {
     TABLE_JOB_OLD_DEFINITION_COUNT_MAX = 8, // superseded definitions kept per job
 };
 
+struct secret;
 struct table_job_decoded;
 
 enum { TABLE_JOB_DECODED_COUNT_MAX = 64 }; // capacity of the definition cache
@@ -41,6 +43,7 @@ struct table_job {
     uint32_t open_pause_count; // number of pauses that no resume has ended, including expired ones
     uint32_t conflict_count;
     bool is_changed;
+    bool is_secret; // the entry is a secret, not a job
     uint8_t name_offset;
     char names[]; // namespace and name, each NUL-terminated
 };
@@ -48,12 +51,14 @@ struct table_job {
 struct table_job_key {
     const char *namespace_name;
     const char *name;
+    bool is_secret;
 };
 
 struct table_job *table_job_new(const struct table_job_key *key);
 void table_job_free(struct table_job *job); // also frees the job's records
 struct table_job_key table_job_get_key(const struct table_job *job);
-int table_job_compare(const struct tree_node *node, const void *key); // orders by namespace, then name
+// Orders jobs before secrets, and each by namespace, then name.
+int table_job_compare(const struct tree_node *node, const void *key);
 
 void table_job_add(struct table_job *job, struct table_record *record);
 // Unlinks the record from the job. The caller frees the record.
@@ -84,6 +89,9 @@ enum permission table_job_permission(const struct table_job *job);
 // Returns the decoded active definition, or NULL. Do not keep the pointer: it becomes invalid when the
 // definition changes or after TABLE_JOB_DECODED_COUNT_MAX other lookups.
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
+
+// Returns the decoded active record of a secret, or NULL. The pointer is valid until the secret changes.
+const struct secret *table_job_secret(struct table_job *entry);
 
 // These iterate over the job's pauses that no resume has ended, and over its definitions that lost to a
 // concurrent edit. Pass NULL first, then the previous result.

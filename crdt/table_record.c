@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "proto/record/secret_record.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -48,6 +49,22 @@ static int read_definition(struct bytes body, struct arena *arena, struct table_
     return read_seen(&definition, arena, fields);
 }
 
+static int read_secret(struct bytes body, struct arena *arena, struct table_record_fields *fields)
+{
+    struct secret secret;
+    if (secret_decode(body, arena, &secret) != 0)
+        return TABLE_RECORD_MALFORMED;
+    fields->kind = TABLE_RECORD_SECRET;
+    fields->is_secret = true;
+    memcpy(fields->namespace_name, secret.namespace_name, NAME_SIZE);
+    memcpy(fields->name, secret.name, NAME_SIZE);
+    fields->incarnation = secret.incarnation;
+    fields->version = secret.version;
+    fields->stamp = secret.stamp;
+    fields->authority_number = secret.authority_number;
+    return 0;
+}
+
 static int read_pause(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct pause pause;
@@ -75,6 +92,7 @@ static int read_delete(struct bytes body, struct arena *arena, struct table_reco
     if (removal_decode(body, arena, &removal) != 0)
         return TABLE_RECORD_MALFORMED;
     fields->kind = TABLE_RECORD_DELETE;
+    fields->is_secret = removal.is_secret;
     memcpy(fields->namespace_name, removal.namespace_name, NAME_SIZE);
     memcpy(fields->name, removal.name, NAME_SIZE);
     fields->incarnation = removal.incarnation;
@@ -107,6 +125,8 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
     switch (envelope->kind) {
     case ENVELOPE_DEFINITION:
         return read_definition(envelope->body, arena, ret_fields);
+    case ENVELOPE_SECRET:
+        return read_secret(envelope->body, arena, ret_fields);
     case ENVELOPE_PAUSE:
         return read_pause(envelope->body, arena, ret_fields);
     case ENVELOPE_DELETE:
@@ -121,10 +141,9 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
 struct permission_request table_record_request(const struct table_record_fields *fields)
 {
     static const char *const actions[] = {
-        [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE,
-        [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
-        [TABLE_RECORD_RESUME] = SCOPE_PAUSE,
-        [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
+        [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE, [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
+        [TABLE_RECORD_RESUME] = SCOPE_PAUSE,      [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
+        [TABLE_RECORD_SECRET] = SCOPE_DEFINE,
     };
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
         return permission_for_run_request(fields->namespace_name, fields->user, fields->stamp,
@@ -218,6 +237,11 @@ bool table_record_set_live(struct table_record *record, bool is_live, struct fin
         fingerprint_remove(live, &record->id.hash);
     record->is_live = is_live;
     return true;
+}
+
+bool table_record_is_versioned(const struct table_record *record)
+{
+    return record->kind == TABLE_RECORD_DEFINITION || record->kind == TABLE_RECORD_SECRET;
 }
 
 bool table_record_counts(const struct table_record *record)

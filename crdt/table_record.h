@@ -1,4 +1,5 @@
-// table_record.h - a signed record of the job table: a definition, pause, resume, delete or run request.
+// table_record.h - a signed record of the job table: a definition, secret, pause, resume, delete or run
+// request.
 //
 // Holds the original bytes and the few fields that merging needs; the rest is decoded on demand. The struct
 // is small because a device with 64 MB may hold 100,000 records.
@@ -17,6 +18,7 @@ enum table_record_kind {
     TABLE_RECORD_RESUME,
     TABLE_RECORD_DELETE,
     TABLE_RECORD_RUN_REQUEST,
+    TABLE_RECORD_SECRET,
 };
 
 struct table_record {
@@ -24,7 +26,7 @@ struct table_record {
     struct record_id id;
     uint64_t stamp;
     uint64_t incarnation;
-    uint64_t version; // version of a definition; 0 for other kinds
+    uint64_t version; // version of a definition or secret; 0 for other kinds
     uint64_t authority_number;
     // When a pause ends, or the latest time at which a requested run may start; 0 if there is no limit
     int64_t until_ms;
@@ -47,6 +49,7 @@ struct table_record_fields {
     enum table_record_kind kind;
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
+    bool is_secret;       // the record sets or deletes a secret
     char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
     struct labels where;  // label selector of a definition
     uint32_t priority;    // priority of a definition
@@ -87,6 +90,8 @@ void table_record_run_request(const struct table_record *record, struct arena *a
 // Sets whether the record is in effect and updates `live`, the fingerprint of all such records. Returns true
 // if the flag changed.
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
+// Returns true for a definition or a secret, of which the highest version is in effect.
+bool table_record_is_versioned(const struct table_record *record);
 // Returns true if the record passed the permission check, so that it counts when the job's state is computed.
 bool table_record_counts(const struct table_record *record);
 // Returns true if the record may not start runs because its signer has lost permission.

@@ -7,7 +7,13 @@
 
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name)
 {
-    struct table_job_key key = {namespace_name, name};
+    struct table_job_key key = {namespace_name, name, false};
+    return tree_find(&table->jobs, &key);
+}
+
+struct table_job *table_find_secret(const struct table *table, const char *namespace_name, const char *name)
+{
+    struct table_job_key key = {namespace_name, name, true};
     return tree_find(&table->jobs, &key);
 }
 
@@ -30,12 +36,29 @@ static struct table_job *job_after(const struct table *table, const struct table
     return tree_find_after(&table->jobs, &key);
 }
 
+static struct table_job *first_live_from(const struct table *table, struct table_job *entry)
+{
+    while (entry && !has_live(entry))
+        entry = job_after(table, entry);
+    return entry;
+}
+
+struct table_job *table_next_entry(const struct table *table, const struct table_job *last)
+{
+    return first_live_from(table, last ? job_after(table, last) : tree_find_first(&table->jobs));
+}
+
 struct table_job *table_next_job(const struct table *table, const struct table_job *last)
 {
-    struct table_job *job = last ? job_after(table, last) : tree_find_first(&table->jobs);
-    while (job && !has_live(job))
-        job = job_after(table, job);
-    return job;
+    struct table_job *entry = table_next_entry(table, last);
+    return entry && !entry->is_secret ? entry : NULL;
+}
+
+struct table_job *table_next_secret(const struct table *table, const struct table_job *last)
+{
+    static const struct table_job_key before_secrets = {"", "", true};
+    return last ? table_next_entry(table, last)
+                : first_live_from(table, tree_find_after(&table->jobs, &before_secrets));
 }
 
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id)
@@ -138,7 +161,7 @@ struct hash table_digest(const struct table *table)
     struct hash fingerprint = table_fingerprint(table);
     hasher_add(&hasher, fingerprint.b, sizeof fingerprint.b);
     const struct table_job *job = NULL;
-    while ((job = table_next_job(table, job)))
+    while ((job = table_next_entry(table, job)))
         digest_job(&hasher, job);
     const struct table_run_request *request = NULL;
     while ((request = table_next_run_request(table, request)))

@@ -18,7 +18,8 @@ enum {
     LIMIT_RECORD_SIZE_MAX = 64 * 1024, // a complete envelope
     LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
-    LIMIT_NODE_RECORD_SIZE_MAX = 46 * 1024, // holds LIMIT_KEPT_COUNT_MAX id prefixes and all labels
+    LIMIT_NODE_RECORD_SIZE_MAX = 46 * 1024,   // holds LIMIT_KEPT_COUNT_MAX id prefixes and all labels
+    LIMIT_SECRET_RECORD_SIZE_MAX = 48 * 1024, // holds the largest value, selection and list of recipients
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
     LIMIT_KEEP_COUNT_MAX = 400, // maximum records of a revoked key that one revocation can keep valid
     // Largest record sent in gossip; larger ones are announced, then fetched over a stream

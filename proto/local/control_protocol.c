@@ -505,6 +505,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_WAIT:
     case CONTROL_SIGNED:
     case CONTROL_INVITES:
+    case CONTROL_SECRETS:
     case CONTROL_QUEUE:
     case CONTROL_METRICS:
     case CONTROL_PREFLIGHT:

@@ -67,6 +67,7 @@ enum control_request_kind {
     // reply.record contains a record id followed by the envelope.
     CONTROL_SIGNED,
     CONTROL_INVITES, // lists the invites that are still usable, one reply.record each
+    CONTROL_SECRETS, // lists the secret records and their deletions that are in effect, one reply.record each
     CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
     // Lists the run queue of every node, or of the nodes in `names`. For each node, sends reply.queue and
     // then one reply.queue_entry for each of its first `limit` runs. If `job` is set, only that job's runs

@@ -42,6 +42,7 @@ static const struct codec_field REMOVAL_FIELDS[] = {
     CODEC_NUMBER(3, struct removal, incarnation, 1, INT64_MAX),
     CODEC_STAMP(4, struct removal, stamp),
     CODEC_COUNTER(5, struct removal, authority_number),
+    CODEC_ANY(440, struct removal, is_secret),
 };
 static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct removal),
                                             .descriptor = &katydid__change__delete__descriptor,

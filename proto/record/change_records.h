@@ -26,12 +26,13 @@ struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier
     const char *note; // optional comment, or NULL
 };
 
-struct removal { // kind 0x22: deletes a job
+struct removal { // kind 0x22: deletes a job or a secret
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
     uint64_t incarnation; // the job's incarnation plus 1; an even number marks the job as deleted
     uint64_t stamp;
     uint64_t authority_number;
+    bool is_secret;
 };
 
 enum run_request_action {

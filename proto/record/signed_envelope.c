@@ -20,6 +20,8 @@ size_t envelope_body_max(uint8_t kind)
         return LIMIT_NODE_RECORD_SIZE_MAX;
     case ENVELOPE_DEFINITION:
         return LIMIT_DEFINITION_SIZE_MAX;
+    case ENVELOPE_SECRET:
+        return LIMIT_SECRET_RECORD_SIZE_MAX;
     case ENVELOPE_ALIVE: // Membership records are kept small enough to fit in a gossip packet.
     case ENVELOPE_LEAVE:
     case ENVELOPE_SUSPICION:

@@ -39,6 +39,7 @@ static const struct {
     [CONTROL_WAIT] = {api_wait, api_wait_done},
     [CONTROL_CLOCK_TRUST] = {api_clock_trust, NULL},
     [CONTROL_SIGNED] = {api_signed, NULL},
+    [CONTROL_SECRETS] = {api_secrets, NULL},
     [CONTROL_INVITES] = {api_invites, NULL},
     [CONTROL_EMIT] = {api_emit, NULL},
     [CONTROL_DRAIN] = {api_drain, NULL},

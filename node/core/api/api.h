@@ -255,6 +255,7 @@ void api_emit(struct api *api, uint64_t client, const struct control_request *re
 // api_signed_listing.c: returns signed records verbatim.
 void api_authority(struct api *api, uint64_t client, const struct control_request *request);
 void api_signed(struct api *api, uint64_t client, const struct control_request *request);
+void api_secrets(struct api *api, uint64_t client, const struct control_request *request);
 void api_invites(struct api *api, uint64_t client, const struct control_request *request);
 
 // These functions drain this node, which moves its jobs to other nodes, or make it leave the fleet. Before

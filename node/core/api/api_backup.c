@@ -14,7 +14,7 @@
 // they would run again after a restore.
 static void reply_table(struct api *api, uint64_t client)
 {
-    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
+    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
             if (record->is_live && record->kind != TABLE_RECORD_RUN_REQUEST)
                 api_reply_record(api, client, table_record_bytes(record));

@@ -33,8 +33,8 @@ static const char *refuse_record(const struct api *api, struct bytes record)
     if (api->self->storage == EVENT_STORAGE_FAILED)
         return "this node's disk has failed; use another node and replace the disk";
     if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
-        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_EVENT ||
-         is_run_request(&envelope)))
+        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_SECRET ||
+         envelope.kind == ENVELOPE_EVENT || is_run_request(&envelope)))
         return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
                "manual runs; free some space";
     return NULL;

@@ -26,11 +26,11 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
     api_reply_record(api, client, buffer_view(&record));
 }
 
-// Sends the client the job records that `signer` signed and that are still in effect. Run requests are left
-// out, since they expire quickly.
+// Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
+// are left out, since they expire quickly.
 static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
-    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
+    for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
             if (record->is_live && node_id_equal(&by, signer))
@@ -62,6 +62,16 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
     }
     reply_jobs(api, client, &signer);
     reply_nodes(api, client, &signer);
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
+void api_secrets(struct api *api, uint64_t client, const struct control_request *request)
+{
+    (void)request;
+    for (struct table_job *secret = NULL; (secret = table_next_secret(&api->self->table, secret));)
+        for (const struct table_record *record = NULL; (record = table_job_next_record(secret, record));)
+            if (record->is_live)
+                api_reply_record(api, client, table_record_bytes(record));
     answer_last(api->answers, client, 0, "%s", "");
 }
 

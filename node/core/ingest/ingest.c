@@ -33,7 +33,8 @@
 static bool concerns_runner(uint8_t kind)
 {
     return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
-           kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST;
+           kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST ||
+           kind == ENVELOPE_SECRET;
 }
 
 // Returns true for the very first definition of a job, which is not forwarded to the runner until the runner
@@ -211,6 +212,7 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     case ENVELOPE_PAUSE:
     case ENVELOPE_DELETE:
     case ENVELOPE_RUN_REQUEST:
+    case ENVELOPE_SECRET:
         return add_to_table(ingest, envelope, origin, result);
     case ENVELOPE_EVENT:
         return custom_events_add(ingest->sources, envelope->raw, origin, result);
@@ -262,8 +264,12 @@ static void drop_record(struct ingest *ingest, const struct hash *id, uint64_t s
 
 void ingest_apply_changes(struct ingest *ingest)
 {
-    for (struct table_job *job; (job = table_pop_changed_job(&ingest->self->table));)
-        jobs_update(ingest, job);
+    for (struct table_job *job; (job = table_pop_changed_job(&ingest->self->table));) {
+        if (job->is_secret)
+            fleet_dirty(ingest->fleet); // the nodes that can run the secret's jobs may have changed
+        else
+            jobs_update(ingest, job);
+    }
     for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));)
         manual_runs_execute(ingest->schedule, row);
     for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)

@@ -19,17 +19,18 @@ void runner_feed_bytes(struct self *self, struct bytes envelope)
 }
 
 // Returns true for the kinds of record that the runner must have before it starts any run. Job definitions
-// are not among them: a fleet may have 100,000, so they are sent only when needed.
+// are not among them: a fleet may have 100,000, so they are sent only when needed. Secrets are, because
+// the runner finds them by name and can request a record only by its id.
 static bool is_stop_record(const struct table_record *record)
 {
     return record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME ||
-           record->kind == TABLE_RECORD_DELETE;
+           record->kind == TABLE_RECORD_DELETE || record->kind == TABLE_RECORD_SECRET;
 }
 
 void runner_feed_stops(struct self *self)
 {
     struct table_job *job = NULL;
-    while ((job = table_next_job(&self->table, job)))
+    while ((job = table_next_entry(&self->table, job)))
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
             if (record->is_live && is_stop_record(record))
                 runner_feed_bytes(self, table_record_bytes(record));

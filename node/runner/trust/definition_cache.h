@@ -1,4 +1,4 @@
-// definition_cache.h - LRU cache of verified job definitions, keyed by record id.
+// definition_cache.h - LRU cache of verified job definitions or secret records, keyed by record id.
 //
 // The cache is bounded in bytes. An evicted definition is requested again (NEED). Its signature need not be
 // checked a second time, because its id, the hash of the signed bytes, matches the rollback guard.

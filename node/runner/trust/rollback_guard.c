@@ -11,10 +11,10 @@ enum {
     FORMAT = 2,
 };
 
-static void hash_name(const char *namespace_name, const char *name, uint8_t out[16])
+static void hash_name(const char *namespace_name, const char *name, bool is_secret, uint8_t out[16])
 {
     struct hasher hasher;
-    hasher_start(&hasher, "katydid-floor-1");
+    hasher_start(&hasher, is_secret ? "katydid-floor-secret-1" : "katydid-floor-1");
     hasher_add_text(&hasher, namespace_name);
     hasher_add_text(&hasher, name);
     struct hash hash = hasher_finish(&hasher);
@@ -103,10 +103,10 @@ static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t jo
 }
 
 static struct rollback_entry *get_named(struct rollback_guard *guard, const char *namespace_name,
-                                        const char *name)
+                                        const char *name, bool is_secret)
 {
     uint8_t job[16];
-    hash_name(namespace_name, name, job);
+    hash_name(namespace_name, name, is_secret, job);
     return get(guard, job);
 }
 
@@ -114,8 +114,16 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
                                            const char *name)
 {
     uint8_t job[16];
-    hash_name(namespace_name, name, job);
+    hash_name(namespace_name, name, false, job);
     return find(guard, job);
+}
+
+const struct rollback_entry *rollback_find_secret(const struct rollback_guard *guard,
+                                                  const char *namespace_name, const char *name)
+{
+    uint8_t secret[16];
+    hash_name(namespace_name, name, true, secret);
+    return find(guard, secret);
 }
 
 bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id)
@@ -382,30 +390,42 @@ static int compare(const struct rollback_definition *a, const struct rollback_de
     return memcmp(a->by.id.b, b->by.id.b, sizeof a->by.id.b);
 }
 
+// Makes `candidate` the entry's definition if it is newer. `entry` is NULL if the guard is full.
+static int advance(struct rollback_guard *guard, struct rollback_entry *entry,
+                   const struct rollback_definition *candidate)
+{
+    if (!entry)
+        return ROLLBACK_FULL;
+    int order = compare(candidate, &entry->definition);
+    if (order == 0)
+        return ROLLBACK_KNOWN;
+    if (order < 0 || candidate->incarnation < entry->deleted.incarnation)
+        return ROLLBACK_SUPERSEDED;
+    set_definition(guard, entry, candidate);
+    drop_outdated(entry);
+    return append(&guard->log, entry);
+}
+
 int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by)
 {
-    const struct rollback_definition candidate = {.incarnation = definition->incarnation,
-                                                  .version = definition->version,
-                                                  .stamp = definition->stamp,
-                                                  .by = *by};
-    struct rollback_entry *entry = get_named(guard, definition->namespace_name, definition->name);
-    if (!entry)
-        return ROLLBACK_FULL;
-    int order = compare(&candidate, &entry->definition);
-    if (order == 0)
-        return ROLLBACK_KNOWN;
-    if (order < 0 || candidate.incarnation < entry->deleted.incarnation)
-        return ROLLBACK_SUPERSEDED;
-    set_definition(guard, entry, &candidate);
-    drop_outdated(entry);
-    return append(&guard->log, entry);
+    const struct rollback_definition candidate = {definition->incarnation, definition->version,
+                                                  definition->stamp, *by};
+    return advance(guard, get_named(guard, definition->namespace_name, definition->name, false), &candidate);
+}
+
+int rollback_set_secret(struct rollback_guard *guard, const struct secret *secret,
+                        const struct rollback_signed *by)
+{
+    const struct rollback_definition candidate = {secret->incarnation, secret->version, secret->stamp, *by};
+    return advance(guard, get_named(guard, secret->namespace_name, secret->name, true), &candidate);
 }
 
 int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by)
 {
-    struct rollback_entry *entry = get_named(guard, removal->namespace_name, removal->name);
+    struct rollback_entry *entry =
+        get_named(guard, removal->namespace_name, removal->name, removal->is_secret);
     if (!entry)
         return ROLLBACK_FULL;
     if (removal->incarnation <= entry->deleted.incarnation)
@@ -450,7 +470,7 @@ static int add_lifts(struct rollback_entry *entry, const struct pause *resume,
 
 int rollback_pause(struct rollback_guard *guard, const struct pause *pause, const struct rollback_signed *by)
 {
-    struct rollback_entry *entry = get_named(guard, pause->namespace_name, pause->name);
+    struct rollback_entry *entry = get_named(guard, pause->namespace_name, pause->name, false);
     if (!entry)
         return ROLLBACK_FULL;
     if (pause->incarnation < rollback_incarnation(entry))

@@ -6,6 +6,7 @@
 // one. Only a revocation by a root key lowers the state: the revoked signer's definitions, pauses, resumes
 // and deletes become void unless the revocation lists them (crdt/permission_check.h), and the network process
 // resends the records that they had replaced.
+// Secrets are protected in the same way, under names of their own, with the secret record as the definition.
 // These are the rules of crdt/table_job_merge.h in compact form: a name costs about 200 bytes, because
 // definitions are not stored here.
 //
@@ -18,6 +19,7 @@
 #include "node/runner/disk/append_log.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
+#include "proto/record/secret_record.h"
 
 enum {
     ROLLBACK_KNOWN = 1,  // the record was already applied
@@ -82,7 +84,10 @@ void rollback_close(struct rollback_guard *guard);
 // Returns the state of a job, or NULL if the name is unknown.
 const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
                                            const char *name);
-// Returns true if `id` is the current definition of some job, which implies that its signature was verified.
+const struct rollback_entry *rollback_find_secret(const struct rollback_guard *guard,
+                                                  const char *namespace_name, const char *name);
+// Returns true if `id` is the current record of some job or secret, which implies that its signature was
+// verified.
 bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id);
 // Returns the job's incarnation, a counter that increases each time a job of this name is created or deleted.
 // An odd value means that the job exists, an even one that it was deleted, and 0 that neither is known.
@@ -91,6 +96,8 @@ bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms);
 
 int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by) WARN_UNUSED;
+int rollback_set_secret(struct rollback_guard *guard, const struct secret *secret,
+                        const struct rollback_signed *by) WARN_UNUSED;
 int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by) WARN_UNUSED;
 int rollback_pause(struct rollback_guard *guard, const struct pause *pause,

@@ -161,6 +161,24 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
     return handle_outcome(input, outcome);
 }
 
+// Verifies and caches a secret record, with the same shortcut as feed_definition().
+static int feed_secret(struct input *input, const struct rollback_signed *by)
+{
+    struct verified_records *verified = input->verified;
+    struct secret secret;
+    bool is_verified = rollback_has_definition(&verified->rollback, &by->id);
+    if (!is_verified && !verify(input))
+        return 0;
+    if (secret_decode(input->envelope.body, &input->arena, &secret) != 0)
+        return refuse(input, "the secret record is malformed");
+    if (!is_verified && !is_permitted(input, permission_for_secret(&secret)))
+        return 0;
+    int outcome = rollback_set_secret(&verified->rollback, &secret, by);
+    if (outcome == 0 || outcome == ROLLBACK_KNOWN)
+        definition_cache_add(&verified->secrets, &by->id, &input->envelope);
+    return handle_outcome(input, outcome);
+}
+
 static int feed_pause(struct input *input, const struct rollback_signed *by)
 {
     struct pause pause;
@@ -248,6 +266,8 @@ static int feed(struct input *input)
         return feed_node(input);
     case ENVELOPE_DEFINITION:
         return feed_definition(input, &by);
+    case ENVELOPE_SECRET:
+        return feed_secret(input, &by);
     case ENVELOPE_PAUSE:
         return verify(input) ? feed_pause(input, &by) : 0;
     case ENVELOPE_DELETE:

@@ -135,6 +135,7 @@ void verified_close(struct verified_records *verified)
     proofs_deinit(&verified->proofs);
     rollback_close(&verified->rollback);
     definition_cache_deinit(&verified->definitions);
+    definition_cache_deinit(&verified->secrets);
 }
 
 uint64_t verified_lost_bytes(const struct verified_records *verified)

@@ -6,8 +6,8 @@
 //                 node record changes them, because a compromised network process holds the node's key
 //     floors      the rollback guard: the current state of each job (rollback_guard.h)
 //
-// Definitions, run requests, events and the records of other nodes (which sign upstream results) are kept in
-// memory only, and requested again when needed (NEED).
+// Definitions, secrets, run requests, events and the records of other nodes (which sign upstream results) are
+// kept in memory only, and requested again when needed (NEED).
 //
 // The network process may send records at any time. Each is checked by the same rules as everywhere else
 // (crdt/permission_check.h), and either advances the state or has no effect.
@@ -32,7 +32,8 @@ struct verified_records {
     struct append_log node_file;
     struct rollback_guard rollback;
     struct definition_cache definitions;
-    struct directory others; // other nodes that sign events and results; in memory only
+    struct definition_cache secrets; // still encrypted
+    struct directory others;         // other nodes that sign events and results; in memory only
     struct proofs proofs;
 };
 

@@ -112,7 +112,9 @@ static bool load_table(struct restoring *restoring)
     struct bytes record;
     struct record_id id;
     for (size_t at = 0;
-         next_record(&restoring->archive, ENVELOPE_DEFINITION, ENVELOPE_DELETE, &at, &record);) {
+         next_record(&restoring->archive, ENVELOPE_DEFINITION, ENVELOPE_SECRET, &at, &record);) {
+        if (record.data[0] == ENVELOPE_RUN_REQUEST)
+            continue; // it would run again
         int outcome = table_add(&restoring->table, &restoring->session.trust.log, record, &id);
         if (outcome && outcome != TABLE_SUPERSEDED)
             return false;
@@ -311,11 +313,11 @@ static void close_due_times(struct restoring *restoring, const struct table_job 
 
 static void pack_table(struct restoring *restoring)
 {
-    for (const struct table_job *job = NULL; (job = table_next_job(&restoring->table, job));) {
+    for (const struct table_job *job = NULL; (job = table_next_entry(&restoring->table, job));) {
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
             node_setup_add_record(&restoring->records, &record->id.hash, table_record_bytes(record))->stamp =
                 record->stamp;
-        if (job->active)
+        if (job->active && !job->is_secret)
             close_due_times(restoring, job);
     }
 }
