@@ -28,7 +28,7 @@ ORDER = [
                           "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler triggers+alerts "
                           "ownership ingest+clock+join+query api+query/peer_reply_gathering handlers+clone+core+core_setup+core_state"),
     ["node/os"],
-    *modules("node/runner", "disk dns sandbox trust secrets exec conditions watch authorize upgrade loop"),
+    *modules("node/runner", "disk dns sandbox trust secrets masking exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
     *modules("node/cli", "command+command_group+nearest output command_line_parser jobfile "
                          "import import/cron import/systemd import/kubernetes keys client/directory_location setup/service_manager client setup options "

@@ -25,6 +25,37 @@ static void close_pipes(struct processes_run *run)
     file_close_fd(&run->errors);
 }
 
+static void close_filter(struct processes_run *run)
+{
+    if (run->filter && run->keeps_background)
+        background_drain(run->filter->streams[0].source, run->filter->streams[1].source);
+    output_filter_close(run->filter);
+    run->filter = NULL;
+}
+
+bool processes_mask(struct processes *processes, struct processes_run *run, const struct bytes *values,
+                    size_t count)
+{
+    int readers[] = {run->output, run->errors};
+    run->filter = output_filter_open(&processes->filters, &run->id, masker_new(values, count), readers);
+    run->output = readers[0];
+    run->errors = readers[1];
+    return run->filter != NULL;
+}
+
+bool processes_close_flushed(struct processes_run *run)
+{
+    if (run->state != PROCESSES_ENDED || !run->filter || !output_filter_is_flushed(run->filter))
+        return false;
+    close_filter(run);
+    return true;
+}
+
+bool processes_has_result(const struct processes_run *run)
+{
+    return run->state == PROCESSES_ENDED && !run->filter;
+}
+
 static void close_values_file(struct processes_run *run)
 {
     if (run->values_file)
@@ -34,6 +65,7 @@ static void close_values_file(struct processes_run *run)
 
 static void run_free(struct processes_run *run)
 {
+    close_filter(run);
     close_pipes(run);
     close_values_file(run);
     buffer_deinit(&run->values);
@@ -58,6 +90,7 @@ void processes_deinit(struct processes *processes)
         run_free(processes->items[i]);
     }
     free(processes->items);
+    output_filter_close_set(&processes->filters);
     run_limits_close_shared(&processes->shared);
     *processes = (struct processes){0};
 }
@@ -236,6 +269,12 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
+// Masks the run's secrets in `text`, if it has any, and returns the new size.
+static size_t mask(const struct processes_run *run, void *text, size_t size)
+{
+    return run->filter ? masker_apply(run->filter->masker, text, size) : size;
+}
+
 // Moves what the command wrote to $KATYDID_OUTPUT into its result. Invalid content is left out, and fails a
 // run that would otherwise have succeeded.
 static void collect_values(struct processes_run *run)
@@ -244,9 +283,10 @@ static void collect_values(struct processes_run *run)
     const ssize_t size = run->values_file ? pread(run->values_file, memory, sizeof memory, 0) : 0;
     if (size <= 0)
         return;
-    const size_t line = values_find_malformed(bytes_of(memory, (size_t)size));
+    const struct bytes masked = bytes_of(memory, mask(run, memory, (size_t)size));
+    const size_t line = values_find_malformed(masked);
     if (size <= LIMIT_VALUES_SIZE_MAX && !line) {
-        buffer_add(&run->values, memory, (size_t)size);
+        buffer_add(&run->values, masked.data, masked.size);
         run->frame.data = buffer_view(&run->values);
     } else if (run->frame.status == LEDGER_OK) {
         const struct reason reason =
@@ -264,13 +304,18 @@ static void collect_values(struct processes_run *run)
 static void explain_restrictions(struct processes_run *run, const struct processes_end *end)
 {
     struct reason reason = {0};
+    char leftover[sizeof end->leftover];
     if (run->cause != PROCESSES_NOT_STOPPED)
         return;
+    // The command can choose the names of its processes, and a secret may be its PATH.
+    memcpy(leftover, end->leftover, sizeof leftover);
+    leftover[mask(run, leftover, strlen(leftover))] = '\0';
+    run->set_id_program[mask(run, run->set_id_program, strlen(run->set_id_program))] = '\0';
     reason_append(&reason, run->frame.reason);
     if (run->set_id_program[0])
         reason_append(&reason, reason_make(REASON_SET_ID_IGNORED, run->set_id_program).packed);
-    if (end->leftover[0])
-        reason_append(&reason, reason_make(REASON_LEFTOVER_KILLED, end->leftover).packed);
+    if (leftover[0])
+        reason_append(&reason, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
     reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
 }
 
@@ -306,12 +351,14 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     remove_live(processes, run);
     remove_pid(processes, run);
     run->pid = 0;
+    (void)processes_close_flushed(run);
 }
 
 void processes_not_started(struct processes *processes, struct processes_run *run,
                            const struct spawn_pool_result *done, int64_t wall_ms)
 {
     run->starting = NULL;
+    close_filter(run);
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];

@@ -17,6 +17,9 @@
 // process can read the output that is not yet on disk. Pipes of a command without output are closed when it
 // exits, because every open descriptor slows down the next spawn. Durations use the monotonic clock;
 // timestamps are wall times.
+//
+// For a run with secrets, those pipes carry the output of a filter (output_filter.h), and the result is not
+// reported until the filter has passed on everything that the command wrote.
 #ifndef NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 #define NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 
@@ -25,6 +28,7 @@
 
 #include "node/runner/exec/resource_limits_and_freeze.h"
 #include "node/runner/exec/spawn_pool.h"
+#include "node/runner/masking/output_filter.h"
 #include "proto/base/number_list.h"
 #include "proto/local/runner_frame.h"
 
@@ -70,6 +74,8 @@ struct processes_run {
     pid_t pid;                        // 0 before the command starts and after it ends
     // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner
     int output, errors;
+    // Owned; masks the run's secrets, until the run has ended and its output is flushed. Otherwise NULL.
+    struct output_filter *filter;
     int values_file;      // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
     struct buffer values; // owned; what `frame.data` points to
     struct parent_death parent_death; // owned; closed once the run has ended
@@ -100,6 +106,7 @@ struct processes {
     size_t live_count;               // number of runs that have not ended
     uint64_t next_check_ms;          // monotonic time before which no time limit or grace period expires
     struct run_limits_shared shared; // cgroup state; the caller opens it to enable cgroups
+    struct output_filter_set filters;
     // Hash tables with chaining, keyed by the first byte of the run id, the low bits of the pid, and the
     // first byte of the job hash. `by_pid` and `by_job` hold only runs that have not ended.
     struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_pid[PROCESSES_SLOT_COUNT],
@@ -119,6 +126,14 @@ struct processes_run *processes_add(struct processes *processes, const struct pr
 void processes_remove(struct processes *processes, struct processes_run *run);
 // Returns true if the run's background processes may outlive it. Always false for a run that was stopped.
 bool processes_keeps_background(const struct processes_run *run);
+// Masks `values` in everything that the network process learns from the run. Call after setting `output` and
+// `errors`, and before the command starts. Returns false and sets errno on failure.
+bool processes_mask(struct processes *processes, struct processes_run *run, const struct bytes *values,
+                    size_t count) WARN_UNUSED;
+// Closes the filter of an ended run if its output is flushed. Returns true if it did.
+bool processes_close_flushed(struct processes_run *run);
+// Returns true if the run has ended and all of its output is available to the network process.
+bool processes_has_result(const struct processes_run *run);
 // Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.
 bool processes_close_silent(struct processes_run *run);
 // Discards data from the stdout and stderr pipes up to the stream offsets in `until`, as far as it is
@@ -145,7 +160,7 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
                            const struct spawn_pool_result *done, int64_t wall_ms);
 
 // Wait status and resource usage of a reaped command. processes_end moves the run to ENDED and fills in its
-// frame.
+// frame. If the run has a filter, call output_filter_end first.
 struct processes_end {
     int status;
     struct rusage usage;

@@ -539,12 +539,14 @@ static void poll_once(struct runner *runner)
     short wanted = POLLIN;
     if (is_connected && link_wants_write(&runner->child.link))
         wanted |= POLLOUT;
-    struct pollfd ready[6] = {{.fd = runner->signals, .events = POLLIN},
+    const int filters = runner->processes.filters.ready;
+    struct pollfd ready[7] = {{.fd = runner->signals, .events = POLLIN},
                               {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
                               {.fd = runner->watchers.ready, .events = POLLIN},
                               {.fd = spawn_pool_fd(runner->spawn_pool), .events = POLLIN},
                               {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN},
-                              {.fd = background_sync_fd(runner->durable.sync), .events = POLLIN}};
+                              {.fd = background_sync_fd(runner->durable.sync), .events = POLLIN},
+                              {.fd = filters ? filters : -1, .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
@@ -560,6 +562,8 @@ static void poll_once(struct runner *runner)
         runner_listen(runner);
     if (ready[2].revents)
         watchers_read(&runner->watchers);
+    if (ready[6].revents)
+        runner_pump_filters(runner);
     if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))
         child_stop(&runner->child, clock_now_ms());
     tick(runner);

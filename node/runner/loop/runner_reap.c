@@ -52,6 +52,8 @@ static void reap_run(struct runner *runner, struct processes_run *run)
     }
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
+    if (run->filter)
+        output_filter_end(run->filter);
     if (!processes_close_silent(run))
         // Report the start first, because that message carries the output pipes, which the network process
         // needs before the result.

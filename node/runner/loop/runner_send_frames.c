@@ -18,6 +18,25 @@ void runner_heartbeat(struct runner *runner)
     child_send(&runner->child, &frame);
 }
 
+void runner_report_result(struct runner *runner, struct processes_run *run)
+{
+    if (!processes_has_result(run))
+        return;
+    run->reported_ms = clock_now_ms();
+    child_send(&runner->child, &run->frame);
+}
+
+void runner_pump_filters(struct runner *runner)
+{
+    struct run_id flushed[OUTPUT_FILTER_BATCH_COUNT];
+    const size_t count = output_filter_pump(&runner->processes.filters, flushed);
+    for (size_t i = 0; i < count; i++) {
+        struct processes_run *run = processes_find(&runner->processes, &flushed[i]);
+        if (processes_close_flushed(run))
+            runner_report_result(runner, run);
+    }
+}
+
 static void send_run(struct runner *runner, struct processes_run *run)
 {
     if (run->output >= 0) {
@@ -27,14 +46,12 @@ static void send_run(struct runner *runner, struct processes_run *run)
         memcpy(frame.consumed, run->consumed, sizeof frame.consumed);
         child_send_pipes(&runner->child, &frame, run->output, run->errors);
     }
-    if (run->state == PROCESSES_ENDED) {
-        run->reported_ms = clock_now_ms();
-        child_send(&runner->child, &run->frame);
-    }
+    runner_report_result(runner, run);
 }
 
 // Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs five
-// descriptors in the runner, plus two while it is being spawned.
+// descriptors in the runner, plus two while it is being spawned. A run with secrets needs four more, and
+// fails to start if they are not available.
 static uint16_t count_slots(const struct runner *runner)
 {
     struct rlimit limit;
@@ -108,9 +125,7 @@ void runner_resend_results(struct runner *runner, uint64_t now_ms)
 {
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        if (run->state == PROCESSES_ENDED && now_ms - run->reported_ms >= PROCESSES_RESEND_MS) {
-            run->reported_ms = now_ms;
-            child_send(&runner->child, &run->frame);
-        }
+        if (run->state == PROCESSES_ENDED && now_ms >= run->reported_ms + PROCESSES_RESEND_MS)
+            runner_report_result(runner, run);
     }
 }

@@ -121,6 +121,10 @@ void runner_heartbeat(struct runner *runner);
 void runner_report_started(struct runner *runner, struct processes_run *run);
 // Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
 void runner_report_new(struct runner *runner, uint64_t now_ms);
+// Sends the run's result, unless the run has not ended or its filter still holds output.
+void runner_report_result(struct runner *runner, struct processes_run *run);
+// Passes on the output of runs with secrets, and sends the results that waited for it.
+void runner_pump_filters(struct runner *runner);
 // Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
 void runner_resend_results(struct runner *runner, uint64_t now_ms);
 

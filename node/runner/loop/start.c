@@ -119,8 +119,7 @@ void start_ended(struct runner *runner, struct processes_run *run)
     if (run->frame.status != LEDGER_LOST)
         watchers_set_progress(&runner->watchers, &run->frame.start.cause_record, FRAME_BATCH_ENDED);
     durable_start_sync_soon(runner);
-    run->reported_ms = clock_now_ms();
-    child_send(&runner->child, &run->frame);
+    runner_report_result(runner, run);
 }
 
 static void fail_run(struct runner *runner, struct processes_run *run, const char *reason)

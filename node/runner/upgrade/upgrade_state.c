@@ -4,7 +4,8 @@
 
 #include "proto/codec/wire.h"
 
-enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN };
+// Kind 5 is retired.
+enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN, SECTION_FILTER = 6 };
 
 // ---- sections: each function both encodes and decodes ----
 
@@ -138,6 +139,8 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     for (size_t i = 0; i < processes->count; i++) {
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
         ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
+        if (processes->items[i]->filter)
+            ADD_SECTION(wire, SECTION_FILTER, output_filter_encode(processes->items[i]->filter, out));
     }
 }
 
@@ -149,6 +152,18 @@ static void read_run(struct wire *wire, struct processes *processes)
     run_section(wire, &run);
     if (!wire->failed)
         processes_add(processes, &run);
+}
+
+// Restores the filter of a run whose section came earlier.
+static bool read_filter(struct reader *reader, struct processes *processes)
+{
+    struct output_filter *filter = output_filter_decode(&processes->filters, reader);
+    struct processes_run *run = filter ? processes_find(processes, &filter->run) : NULL;
+    if (run)
+        run->filter = filter;
+    else
+        output_filter_close(filter);
+    return run != NULL;
 }
 
 static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state)
@@ -164,6 +179,8 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
         read_run(&wire, state->processes);
+    else if (kind == SECTION_FILTER)
+        return read_filter(&wire.reader, state->processes);
     return !wire.failed;
 }
 
@@ -206,5 +223,9 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
         const int ends[] = {run->output, run->errors, run->values_file, run->parent_death.ends[0],
                             run->parent_death.ends[1]};
         keep_open(ends, COUNT_OF(ends), is_kept);
+        for (size_t k = 0; run->filter && k < COUNT_OF(run->filter->streams); k++) {
+            keep_open(&run->filter->streams[k].source, 1, is_kept);
+            keep_open(&run->filter->streams[k].sink, 1, is_kept);
+        }
     }
 }

@@ -1,7 +1,7 @@
 // upgrade_state.h - upgrade state: what the runner passes to the new executable in a hot upgrade
 // (hot_upgrade.h).
 //
-// It holds the state that is not on disk: file descriptors, runs and cgroups. The encoding is
+// It holds the state that is not on disk: file descriptors, runs, output filters and cgroups. The encoding is
 // a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A new field
 // goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes if it is
 // absent. A new section gets a new kind, which older readers skip. Any other change, including one to

@@ -1,0 +1,187 @@
+// test_masker.c - tests the masker with examples, and against a naive model on random streams.
+#include "node/runner/masking/masker.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { ROUND_COUNT = 20000, VALUE_COUNT_MAX = 4, VALUE_SIZE_MAX = 12, TEXT_SIZE_MAX = 80 };
+
+static void check(const char *first, const char *second, const char *text, const char *expected)
+{
+    const struct bytes values[] = {bytes_of_text(first), bytes_of_text(second)};
+    struct masker *masker = masker_new(values, COUNT_OF(values));
+    AUTO_FREE char *copy = base_copy_text(text);
+    copy[masker_apply(masker, copy, strlen(copy))] = '\0';
+    assert_string_equal(copy, expected);
+    masker_free(masker);
+}
+
+static void overlapping_values_leave_no_part(void **state)
+{
+    (void)state;
+    check("hunter2", "", "a hunter2 b hunter2", "a *** b ***");
+    check("abcdef", "defghi", "<abcdefghi>", "<***>");
+    check("abcd", "abcdefgh", "<abcdefgh> <abcdefg>", "<***> <***efg>");
+    check("cdef", "abcdefgh", "<abcdefgX>", "<ab***gX>");
+    check("abab", "", "<abababa>", "<***a>");
+}
+
+static void white_space_around_a_value_does_not_matter(void **state)
+{
+    (void)state;
+    check("hunter2\n", "", "[hunter2] hunter2\n", "[***] ***\n");
+    check(" hunter2\r\n", "", "[hunter2]", "[***]");
+}
+
+static void each_line_of_a_value_is_masked(void **state)
+{
+    (void)state;
+    const char *value = "{\r\n  first line\r\n  second\r\n}\r\n";
+    check(value, "", "<{\r\n  first line\r\n  second\r\n}>", "<***>");
+    check(value, "", "2: second\n1: first line\n{}\n", "2: ***\n1: ***\n{}\n");
+}
+
+static void short_values_are_not_masked(void **state)
+{
+    (void)state;
+    check("abc\n", "1234", "abc\n 1234", "abc\n ***");
+    check("", "\n\n\n\n\n", "\n\n\n\n\n\n", "\n\n\n\n\n\n");
+}
+
+static void value_cut_off_by_the_end_is_masked(void **state)
+{
+    (void)state;
+    check("0123456789", "", "<01234567", "<***");
+    check("0123456789", "", "<0123456", "<0123456");
+}
+
+// --- the model ---
+
+struct model {
+    uint8_t memory[VALUE_COUNT_MAX][VALUE_SIZE_MAX];
+    struct bytes values[VALUE_COUNT_MAX];
+    size_t value_count;
+    struct bytes patterns[VALUE_COUNT_MAX * (VALUE_SIZE_MAX + 1)];
+    size_t pattern_count;
+    uint64_t random;
+};
+
+static size_t draw(struct model *model, size_t count)
+{
+    model->random = model->random * UINT64_C(6364136223846793005) + 1;
+    return (size_t)(model->random >> 33) % count;
+}
+
+// Draws from few bytes, so that matches, near misses and overlaps are all frequent.
+static uint8_t draw_byte(struct model *model)
+{
+    return (uint8_t) "aaaabbbb\n\0\377"[draw(model, 11)];
+}
+
+static void add_pattern(struct model *model, const uint8_t *begin, const uint8_t *end)
+{
+    while (begin < end && *begin == '\n')
+        begin++;
+    while (begin < end && end[-1] == '\n')
+        end--;
+    if (end - begin >= MASKER_SIZE_MIN)
+        model->patterns[model->pattern_count++] = bytes_of(begin, (size_t)(end - begin));
+}
+
+static void draw_values(struct model *model)
+{
+    model->value_count = 1 + draw(model, VALUE_COUNT_MAX);
+    for (size_t i = 0; i < model->value_count; i++) {
+        uint8_t *value = model->memory[i];
+        const size_t size = draw(model, VALUE_SIZE_MAX + 1);
+        for (size_t k = 0; k < size; k++)
+            value[k] = draw_byte(model);
+        model->values[i] = bytes_of(value, size);
+        add_pattern(model, value, value + size);
+        for (size_t begin = 0, end = 0; end <= size; end++)
+            if (end == size || value[end] == '\n') {
+                add_pattern(model, value + begin, value + end);
+                begin = end + 1;
+            }
+    }
+}
+
+static void draw_text(struct model *model, struct buffer *text)
+{
+    for (const size_t size = 1 + draw(model, TEXT_SIZE_MAX - VALUE_SIZE_MAX); text->size < size;) {
+        const struct bytes value = model->values[draw(model, model->value_count)];
+        if (draw(model, 3))
+            buffer_add_u8(text, draw_byte(model));
+        else
+            buffer_add(text, value.data, draw(model, 2) ? value.size : draw(model, value.size + 1));
+    }
+}
+
+// Returns the size of the longest ending of `text` that is the start of a longer pattern.
+static size_t model_open_size(const struct model *model, struct bytes text)
+{
+    for (size_t size = text.size; size; size--)
+        for (size_t i = 0; i < model->pattern_count; i++)
+            if (size < model->patterns[i].size &&
+                memcmp(model->patterns[i].data, text.data + text.size - size, size) == 0)
+                return size;
+    return 0;
+}
+
+static void model_mask(const struct model *model, struct bytes text, struct buffer *out)
+{
+    bool is_hidden[TEXT_SIZE_MAX] = {false};
+    const size_t open_size = model_open_size(model, text);
+    for (size_t i = 0; i < model->pattern_count; i++)
+        for (size_t at = 0; at + model->patterns[i].size <= text.size; at++)
+            if (bytes_equal(bytes_of(text.data + at, model->patterns[i].size), model->patterns[i]))
+                memset(is_hidden + at, true, model->patterns[i].size);
+    if (open_size >= MASKER_CUT_SIZE_MIN)
+        memset(is_hidden + text.size - open_size, true, open_size);
+    for (size_t at = 0; at < text.size; at++)
+        if (!is_hidden[at])
+            buffer_add_u8(out, text.data[at]);
+        else if (!at || !is_hidden[at - 1])
+            buffer_add_text(out, MASKER_MARK);
+}
+
+static void any_division_of_a_stream_matches_the_model(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= ROUND_COUNT; seed++) {
+        CLEANUP(buffer_deinit) struct buffer text = {0}, expected = {0}, masked = {0};
+        struct model model = {.random = seed};
+        struct masker_stream stream = {0};
+        draw_values(&model);
+        draw_text(&model, &text);
+        model_mask(&model, buffer_view(&text), &expected);
+        struct masker *masker = masker_new(model.values, model.value_count);
+        const size_t piece_max = 1 + draw(&model, 20);
+        for (size_t at = 0; at < text.size;) {
+            const size_t wanted = draw(&model, piece_max + 1), size = MIN_OF(wanted, text.size - at);
+            masker_feed(masker, &stream, bytes_of(text.data + at, size), false, &masked);
+            at += size;
+            assert_int_equal(stream.held.size, model_open_size(&model, bytes_of(text.data, at)));
+        }
+        masker_feed(masker, &stream, (struct bytes){0}, true, &masked);
+        if (!bytes_equal(buffer_view(&masked), buffer_view(&expected)))
+            fail_msg("seed %llu differs from the model", (unsigned long long)seed);
+        masker_free(masker);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(overlapping_values_leave_no_part),
+        cmocka_unit_test(white_space_around_a_value_does_not_matter),
+        cmocka_unit_test(each_line_of_a_value_is_masked),
+        cmocka_unit_test(short_values_are_not_masked),
+        cmocka_unit_test(value_cut_off_by_the_end_is_masked),
+        cmocka_unit_test(any_division_of_a_stream_matches_the_model),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
