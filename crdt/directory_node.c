@@ -30,18 +30,24 @@ const struct directory_record *directory_node_find_record(const struct directory
     return record;
 }
 
-static bool is_in(struct bytes kept, const struct record_id *id)
+bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission)
 {
-    for (size_t at = 0; at < kept.size; at += AUTHORITY_KEPT_SIZE)
-        if (memcmp(kept.data + at, id, AUTHORITY_KEPT_SIZE) == 0)
+    for (const struct directory_record *record = node->records; record; record = record->next)
+        if (record->is_expelling && directory_record_is_listed(record->body.node.kept, admission))
             return true;
     return false;
 }
 
-bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission)
+static bool makes_worker(const struct directory_record *record)
+{
+    return record->kind == ENVELOPE_NODE ? record->body.node.is_worker
+                                         : record->invite->body.invite.is_worker;
+}
+
+bool directory_node_may_admit(const struct directory_node *node)
 {
     for (const struct directory_record *record = node->records; record; record = record->next)
-        if (record->is_expelling && is_in(record->body.node.kept, admission))
+        if (!makes_worker(record))
             return true;
     return false;
 }
@@ -66,17 +72,25 @@ int64_t directory_node_joined_ms(const struct directory_node *node)
     return joined_ms;
 }
 
-static const struct directory_record *find_admission(const struct directory_node *node)
+// Returns the admission in effect, or NULL. A node has several if its first join failed, or if somebody has
+// its key and another token. An unrestricted key's invite wins, then a worker's, then the admission that the
+// node's keys record names, then the lowest id.
+static const struct directory_record *find_admission(const struct directory_node *node,
+                                                     const struct authority_log *log)
 {
-    const struct directory_record *named =
-        node->keys ? directory_node_find_record(node, &node->keys->body.keys.admission) : NULL;
-    // The node's own word decides, because any inviter with a token can sign an admission for a known key
-    if (named)
-        return named->kind == ENVELOPE_ADMISSION ? named : NULL;
-    // Fall back to the admission with the lowest id. If the node has any admission, that one is first in its
-    // list of records.
-    const struct directory_record *record = node->records;
-    return record && record->kind == ENVELOPE_ADMISSION ? record : NULL;
+    const struct directory_record *best = NULL;
+    int best_rank = -1;
+    for (const struct directory_record *record = node->records; record && record->invite;
+         record = record->next) {
+        const bool is_named = node->keys && hash_equal(&node->keys->body.keys.admission, &record->id.hash);
+        const int rank = 4 * directory_record_is_unrestricted(record->invite, &record->id.hash, log) +
+                         2 * makes_worker(record) + is_named;
+        if (rank > best_rank) {
+            best = record;
+            best_rank = rank;
+        }
+    }
+    return best;
 }
 
 int64_t directory_node_labelled_ms(const struct directory_node *node, const struct labels *wanted)
@@ -132,8 +146,15 @@ static void apply_admission(struct directory_node *node, const struct directory_
     const struct hash salt = hash_tagged("katydid-salt-1", bytes_of(node->key.b, sizeof node->key.b));
     memcpy(node->salt, salt.b, sizeof node->salt);
     node->weight = DIRECTORY_NODE_WEIGHT;
-    node->is_worker = record->invite->body.invite.is_worker;
-    node->runner_key = body->runner_key;
+    // Neither an admission's time nor its id shows which came first, so a second one can only take rights
+    // away
+    node->is_worker = node->has_runner_conflict = false;
+    for (const struct directory_record *other = node->records; other && other->invite; other = other->next) {
+        node->is_worker |= makes_worker(other);
+        node->has_runner_conflict |=
+            memcmp(&other->body.admission.runner_key, &body->runner_key, sizeof body->runner_key) != 0;
+    }
+    node->runner_key = node->has_runner_conflict ? (struct public_key){0} : body->runner_key;
     node->serial = 0;
     node->record = record->id;
 }
@@ -147,6 +168,9 @@ static void apply_node_record(struct directory_node *node, const struct director
     node->weight = body->weight;
     node->is_worker = body->is_worker;
     node->runner_key = body->runner_key;
+    // `label` copies the zero key of a conflict, which then remains
+    node->has_runner_conflict &=
+        memcmp(&body->runner_key, &(struct public_key){0}, sizeof body->runner_key) == 0;
     node->serial = body->serial;
     node->record = record->id;
 }
@@ -169,11 +193,12 @@ static void apply_node_records(struct directory_node *node)
 void directory_node_update(struct directory_node *node, const struct authority_log *log)
 {
     assert(node->records);
-    const struct directory_record *admission = find_admission(node);
+    const struct directory_record *admission = find_admission(node, log);
     node->admission = admission;
     node->admitted_ms = admission ? admission->body.admission.at_ms : 0;
-    node->has_weak_name =
+    node->has_restricted_invite =
         admission && !directory_record_is_unrestricted(admission->invite, &admission->id.hash, log);
+    node->has_weak_name = node->has_restricted_invite || node->shares_use;
     if (admission)
         apply_admission(node, admission);
     apply_node_records(node);

@@ -18,7 +18,7 @@ struct directory_node {
     uint8_t salt[16];
     uint32_t weight;
     bool is_worker; // runs only what is meant for it, and has no say on anything else; otherwise a peer
-    struct public_key runner_key; // X25519; secrets are sealed to it
+    struct public_key runner_key; // X25519; secrets are sealed to it. Zero if `has_runner_conflict`.
     // Serial number of the operator-signed node record in effect, or 0 if the node has only the record of its
     // joining (its admission)
     uint64_t serial;
@@ -31,7 +31,11 @@ struct directory_node {
     bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
     int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
     bool has_lost_name;  // another node has the same name, so this one runs no jobs pinned to that name
-    bool has_weak_name;  // a restricted key invited the node, so it never wins a name that another node has
+    // The node never wins a name that another node has, because of one of the next two flags
+    bool has_weak_name;
+    bool has_restricted_invite; // a restricted key invited the node
+    bool shares_use;            // another node was admitted for the same use of the same invite
+    bool has_runner_conflict;   // the node has signed two runner keys, and no operator has chosen one
     const struct directory_record *admission; // the admission with which the node joined, or NULL
     struct directory_record *records;         // valid admissions and node records, sorted by (serial, id)
     struct directory_record *keys;            // current keys record, or NULL
@@ -44,6 +48,9 @@ const struct directory_record *directory_node_find_record(const struct directory
 // Returns true if `admission`, a record with which `node` let another node join, stays valid although `node`
 // was expelled. That is the case if the expulsion record lists it.
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
+// Returns true if any record makes the node a peer. A later change of role does not count, or a stolen node
+// could unseat the nodes that it admitted by becoming a worker.
+bool directory_node_may_admit(const struct directory_node *node);
 // Returns true if the node has all labels of `where` and, unless `name` is empty, holds that name. A node
 // that has lost its name to another node does not hold it.
 bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name);

@@ -87,6 +87,19 @@ bool directory_record_allows_name(const struct invite *invite, const char *name)
     return strcmp(invite->name_pattern, name) == 0;
 }
 
+bool directory_record_has_token(const struct directory_record *record, const struct invite *invite)
+{
+    return memcmp(&record->body.invite.token_key, &invite->token_key, sizeof invite->token_key) == 0;
+}
+
+bool directory_record_is_listed(struct bytes kept, const struct record_id *id)
+{
+    for (size_t at = 0; at < kept.size; at += AUTHORITY_KEPT_SIZE)
+        if (memcmp(kept.data + at, id, AUTHORITY_KEPT_SIZE) == 0)
+            return true;
+    return false;
+}
+
 static uint64_t serial_of(const struct directory_record *record)
 {
     if (record->kind == ENVELOPE_KEYS)

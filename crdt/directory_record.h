@@ -13,7 +13,7 @@ struct directory_record {
     struct record_id id;
     // If this record admits a node, the invite that the node used, which supplies its labels
     const struct directory_record *invite;
-    struct directory_record *next; // next record about the same node
+    struct directory_record *next; // next record about the same node, or next final revocation
     struct arena arena;            // memory that the pointers in `body` point into
     union {
         struct invite invite;
@@ -41,6 +41,10 @@ int directory_record_compare(const struct tree_node *node, const void *id);
 
 // Returns true if `name` matches the invite's name pattern.
 bool directory_record_allows_name(const struct invite *invite, const char *name);
+// Returns true if the invite `record` is for the same token as `invite`.
+bool directory_record_has_token(const struct directory_record *record, const struct invite *invite);
+// Returns true if `kept`, a list of id prefixes, contains `id`.
+bool directory_record_is_listed(struct bytes kept, const struct record_id *id);
 // Returns true if a key without restrictions signed `invite`. If the key was narrowed since, that holds only
 // for an admission that the narrowing grant lists. `admission` is NULL for a node that is about to join.
 bool directory_record_is_unrestricted(const struct directory_record *invite, const struct hash *admission,

@@ -39,22 +39,44 @@ static int compare_name(const void *left, const void *right)
     return order ? order : memcmp(&(*a)->id, &(*b)->id, sizeof(struct node_id));
 }
 
+static int compare_use(const void *left, const void *right)
+{
+    const struct directory_node *const *a = left, *const *b = right;
+    if (!(*a)->admission || !(*b)->admission)
+        return !(*a)->admission - !(*b)->admission;
+    const struct admission *one = &(*a)->admission->body.admission, *other = &(*b)->admission->body.admission;
+    int order = memcmp(&one->invite, &other->invite, sizeof one->invite);
+    return order ? order : (one->use > other->use) - (one->use < other->use);
+}
+
+// Marks the nodes that share one use of an invite. Nothing shows which of them the operator meant.
+static void mark_shared_uses(struct directory_node **nodes, size_t count)
+{
+    qsort(nodes, count, sizeof *nodes, compare_use);
+    for (size_t i = 1; i < count && nodes[i]->admission; i++)
+        if (compare_use(&nodes[i - 1], &nodes[i]) == 0)
+            nodes[i - 1]->shares_use = nodes[i]->shares_use = true;
+    for (size_t i = 0; i < count; i++)
+        nodes[i]->has_weak_name = nodes[i]->has_restricted_invite || nodes[i]->shares_use;
+}
+
 void directory_resolve_names(struct directory *directory)
 {
     AUTO_FREE struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
     size_t count = 0;
     for (struct directory_node *node = tree_find_first(&directory->nodes); node;
          node = tree_find_after(&directory->nodes, &node->id)) {
-        node->has_lost_name = false;
+        node->has_lost_name = node->shares_use = false;
         if (!node->is_revoked)
             nodes[count++] = node;
     }
+    mark_shared_uses(nodes, count);
     qsort(nodes, count, sizeof *nodes, compare_name);
     for (size_t i = 1; i < count; i++) {
         if (strcmp(nodes[i - 1]->name, nodes[i]->name) != 0)
             continue;
         nodes[i - 1]->has_lost_name = true;
-        // Of two nodes that restricted keys invited, neither wins: the time of an admission is easy to forge
+        // Of two nodes with a weak claim, neither wins: the time of an admission is easy to forge
         nodes[i]->has_lost_name = nodes[i]->has_weak_name;
     }
 }
@@ -185,6 +207,8 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_MALFORMED] = "malformed record",
         [DIRECTORY_WRONG_KIND] = "not a directory record",
         [DIRECTORY_NOT_INVITER] = "not signed by the node named in the invite",
+        [DIRECTORY_BY_WORKER] = "a worker cannot admit nodes",
+        [DIRECTORY_TOKEN_REVOKED] = "the token was revoked",
         [DIRECTORY_NO_SUCH_USE] = "the invite was used more times than allowed",
         [DIRECTORY_TOO_LATE] = "the invite had expired",
         [DIRECTORY_NAME_REFUSED] = "the invite does not allow this name",

@@ -50,6 +50,18 @@ static int outcome_of(enum permission permission)
     }
 }
 
+// Returns true if one of the signer's grants allows invites and names every label of `invite`. Any other
+// label would attract jobs and secrets that are not the signer's.
+static bool has_own_labels(const struct authority_log *log, const struct directory_record *invite)
+{
+    const struct labels *labels = &invite->body.invite.labels;
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, &invite->signer);
+    for (size_t i = 0; operator_ && i < operator_->grant_count; i++)
+        if (scope_may_invite(&operator_->grants[i].scope, labels))
+            return true;
+    return false;
+}
+
 // Checks that the operator may sign `invite`. `id` is the record that a revocation or a narrowing grant must
 // list: the invite itself, or an admission that is based on it.
 static int check_invite(const struct authority_log *log, const struct directory_record *invite,
@@ -59,6 +71,7 @@ static int check_invite(const struct authority_log *log, const struct directory_
         .record = &id->hash,
         .action = SCOPE_INVITE,
         .labels = &invite->body.invite.labels,
+        .needs_unrestricted = invite->body.invite.is_final || !has_own_labels(log, invite),
         .authority_number = invite->body.invite.authority_number,
     };
     return outcome_of(permission_check(log, &invite->signer, &request));
@@ -89,6 +102,22 @@ static int check_expiry(const struct authority_log *log, const struct directory_
     return 0;
 }
 
+// Returns true if the invite's token has final revocations and none of them lists the admission `id`.
+static bool is_token_closed(const struct directory *directory, const struct directory_record *invite,
+                            const struct record_id *id)
+{
+    bool is_closed = false;
+    for (const struct directory_record *record = directory->final_revocations; record;
+         record = record->next) {
+        if (!directory_record_has_token(record, &invite->body.invite))
+            continue;
+        if (directory_record_is_listed(record->body.invite.kept, id))
+            return false;
+        is_closed = true;
+    }
+    return is_closed;
+}
+
 static int check_admission(const struct directory *directory, const struct authority_log *log,
                            const struct directory_record *record)
 {
@@ -103,6 +132,10 @@ static int check_admission(const struct directory *directory, const struct autho
         return DIRECTORY_NODE_UNKNOWN;
     if (inviter->is_expelled && !directory_node_keeps(inviter, &record->id))
         return DIRECTORY_VOID;
+    if (!directory_node_may_admit(inviter))
+        return DIRECTORY_BY_WORKER;
+    if (is_token_closed(directory, invite, &record->id))
+        return DIRECTORY_TOKEN_REVOKED;
     if (admission->use >= invite->body.invite.uses)
         return DIRECTORY_NO_SUCH_USE;
     if (!directory_record_allows_name(&invite->body.invite, admission->name))
@@ -172,6 +205,11 @@ static void replace_keys(struct directory *directory, struct directory_node *nod
     directory_record_free(old);
 }
 
+static bool is_final_revocation(const struct directory_record *record)
+{
+    return record->kind == ENVELOPE_INVITE && record->body.invite.is_final;
+}
+
 static void apply(struct directory *directory, const struct authority_log *log,
                   struct directory_record *record)
 {
@@ -179,6 +217,10 @@ static void apply(struct directory *directory, const struct authority_log *log,
     fingerprint_add(&directory->live, &record->id.hash);
     record->is_live = true;
     directory->generation++;
+    if (is_final_revocation(record)) {
+        record->next = directory->final_revocations;
+        directory->final_revocations = record;
+    }
     if (record->kind == ENVELOPE_INVITE)
         return;
     struct directory_node *node = node_of(directory, record);
@@ -237,6 +279,7 @@ void directory_recheck(struct directory *directory, const struct authority_log *
         free(tree_pop_any(&directory->nodes));
     while (directory->records.count)
         deactivate(directory, tree_pop_any(&directory->records));
+    directory->final_revocations = NULL;
     directory->live = (struct fingerprint){0};
     directory->generation++;
     revive(directory, log);
@@ -291,10 +334,24 @@ static bool has_proof(const struct directory *directory, const struct directory_
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
-    if (record->kind == ENVELOPE_NODE && !is_new_node)
-        return false; // a node that has filled the directory must not thereby prevent its own expulsion
+    if ((record->kind == ENVELOPE_NODE && !is_new_node) || is_final_revocation(record))
+        return false; // whoever has filled the directory must not thereby prevent an expulsion or a
+                      // revocation
     return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
+}
+
+// Returns true if `record`, which was just applied, may have made valid admissions invalid. A final
+// revocation rarely does, and a recheck for each one would slow down the start of a node.
+static bool voids_admissions(const struct directory *directory, const struct directory_record *record)
+{
+    for (const struct directory_node *node = NULL;
+         is_final_revocation(record) && (node = directory_next(directory, node));)
+        for (const struct directory_record *own = node->records; own && own->invite; own = own->next)
+            if (directory_record_has_token(record, &own->invite->body.invite) &&
+                is_token_closed(directory, own->invite, &own->id))
+                return true;
+    return record->is_expelling;
 }
 
 static int add(struct directory *directory, const struct authority_log *log, struct bytes input,
@@ -318,8 +375,7 @@ static int add(struct directory *directory, const struct authority_log *log, str
         return outcome;
     }
     apply(directory, log, record);
-    if (record->is_expelling)
-        // Records with which the expelled node let other nodes join may now be invalid.
+    if (voids_admissions(directory, record))
         directory_recheck(directory, log);
     else
         revive(directory, log);

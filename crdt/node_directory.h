@@ -3,16 +3,16 @@
 //
 // A node belongs to the fleet if an operator's node record (kind 0x13) or an admission (kind 0x11) names its
 // key. Only a key without restrictions may sign node records. An admission is signed by the inviting node
-// named in an operator's invite (0x10), and carries the joining node's proof that it held the token. Labels
-// come from the invite or node record, never from the node itself. The node's self-signed keys record (0x12)
-// binds its datagram key and refers to the record that admitted it.
+// named in an operator's invite (0x10), and carries the joining node's signatures with its own key and the
+// token. Labels come from the invite or node record, never from the node itself. The node's self-signed keys
+// record (0x12) binds its datagram key and refers to the record that admitted it.
 //
 // The inviting node counts the uses of an invite. If it admits two nodes for one use, both are members and
-// `status` reports them, because any rule that picked one would let that node unseat the other.
+// `status` reports them, because any rule that picked one would let that node unseat the other. Neither wins
+// a name or gets a secret. A final revocation of the token voids every admission that it does not list.
 //
 // Among the records that are valid under the current authority log, these win:
-// - the node record with the highest serial; else the admission that the keys record refers to; else the
-//   admission with the lowest record id
+// - the node record with the highest serial; else an admission, ranked as in directory_node.c
 // - of two keys records, the higher serial, then the higher record id
 //
 // Equal sets of records therefore give equal directories. A node record can expel a node permanently. Its
@@ -33,9 +33,10 @@
 #include "crdt/set_reconcile.h"
 
 struct directory {
-    struct tree nodes;    // struct directory_node, by node id
-    struct tree records;  // valid records (struct directory_record), by record id
-    struct tree inactive; // records that are invalid now but may become valid again
+    struct tree nodes;                          // struct directory_node, by node id
+    struct tree records;                        // valid records (struct directory_record), by record id
+    struct tree inactive;                       // records that are invalid now but may become valid again
+    struct directory_record *final_revocations; // list of the valid invites that have `is_final`
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -58,9 +59,11 @@ enum {
     DIRECTORY_WRONG_KIND,
     // The record that admits the node is not signed by the inviter that the invite names
     DIRECTORY_NOT_INVITER,
-    DIRECTORY_NO_SUCH_USE,  // the record claims more uses of the invite than the invite allows
-    DIRECTORY_TOO_LATE,     // the invite or the operator's key had expired when the node joined
-    DIRECTORY_NAME_REFUSED, // the invite does not allow this name
+    DIRECTORY_BY_WORKER,     // the inviting node is a worker
+    DIRECTORY_TOKEN_REVOKED, // the token's final revocation does not list the admission
+    DIRECTORY_NO_SUCH_USE,   // the record claims more uses of the invite than the invite allows
+    DIRECTORY_TOO_LATE,      // the invite or the operator's key had expired when the node joined
+    DIRECTORY_NAME_REFUSED,  // the invite does not allow this name
     // The record that declares a node's keys refers to the admission of a different node
     DIRECTORY_WRONG_NODE,
     DIRECTORY_FULL,
@@ -93,8 +96,8 @@ bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id
 // nodes that invited it. An id may appear twice.
 void directory_prove(const struct directory *directory, const struct node_id *id, struct record_queue *queue);
 
-// Sets has_lost_name on nodes that share their name with a newer node, or whose claim to it is weak. Call
-// after changes, before reading that flag.
+// Sets shares_use and has_weak_name, and has_lost_name on nodes that share their name with a newer node or
+// whose claim to it is weak. Call after changes, before reading those flags.
 void directory_resolve_names(struct directory *directory);
 
 struct hash directory_fingerprint(const struct directory *directory);

@@ -28,6 +28,12 @@ bool scope_has_node(const struct scope *scope, const struct labels *labels)
     return labels_cover(labels, &scope->labels);
 }
 
+bool scope_may_invite(const struct scope *scope, const struct labels *labels)
+{
+    return scope_has_action(scope, SCOPE_INVITE) && scope_has_node(scope, labels) &&
+           labels->count == scope->labels.count;
+}
+
 bool scope_has_priority(const struct scope *scope, uint32_t priority)
 {
     return !scope->max_priority || priority < scope->max_priority;

@@ -2,7 +2,7 @@
 //
 // A scope (struct scope in proto/record/authority_records.h) has lists of namespaces, actions and users,
 // where "*" matches everything and an empty list nothing. Its labels restrict the operator to nodes that have
-// all of them: the operator's jobs run only there, and only such nodes can be invited.
+// all of them: the operator's jobs run only there, and the nodes that it invites have exactly those.
 #ifndef CRDT_SCOPE_MATCH_H
 #define CRDT_SCOPE_MATCH_H
 
@@ -19,6 +19,9 @@ bool scope_has_user(const struct scope *scope, const char *user);
 // Returns true if an operator with this scope may use a node that has `labels`, that is, if `labels` include
 // every label that the scope requires.
 bool scope_has_node(const struct scope *scope, const struct labels *labels);
+// Returns true if the scope has the `invite` action, and `labels` are the scope's labels and no others. A key
+// without restrictions may give any labels; this function does not cover that.
+bool scope_may_invite(const struct scope *scope, const struct labels *labels);
 bool scope_has_priority(const struct scope *scope, uint32_t priority);
 // Returns true if the scope limits the namespaces, users, nodes, slots or priority of the operator's jobs.
 bool scope_limits_jobs(const struct scope *scope);

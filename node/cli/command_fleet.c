@@ -59,7 +59,7 @@ static const struct command_option INVITE[] = {
     {"replace", "NODE",
      .help = "make the new node replace NODE and inherit its name, labels, role and pinned jobs"},
     {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
-    {"revoke", NULL, .help = "revoke all valid tokens instead of creating one"},
+    {"revoke", NULL, .help = "revoke all tokens (with a restricted key: your own) instead of creating one"},
 };
 
 static const struct command_option JOIN[] = {

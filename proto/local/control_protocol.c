@@ -34,6 +34,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(60, struct control_request, without_jobs),
     CODEC_ANY(280, struct control_request, owner_only),
     CODEC_ANY(290, struct control_request, folds_last),
+    CODEC_ANY(465, struct control_request, with_spent),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,

@@ -112,6 +112,7 @@ struct control_request {
     bool conflicts, paused, replicas;
     bool without_jobs;
     bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
+    bool with_spent; // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
     bool folds_last; // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
 };
 

@@ -3,6 +3,19 @@
 #include <sodium.h>
 #include <string.h>
 
+struct join_terms join_terms_read(struct reader *reader)
+{
+    struct join_terms terms = {.use = reader_u32(reader)};
+    terms.at_ms = (int64_t)reader_u64(reader);
+    return terms;
+}
+
+void join_terms_encode(const struct join_terms *terms, struct buffer *out)
+{
+    buffer_add_u32(out, terms->use);
+    buffer_add_u64(out, (uint64_t)terms->at_ms);
+}
+
 int join_request_decode(struct bytes body, struct join_request *ret)
 {
     struct join_request request = {0};
@@ -13,6 +26,9 @@ int join_request_decode(struct bytes body, struct join_request *ret)
     uint8_t is_chosen = reader_u8(&reader);
     reader_copy(&reader, request.by_token.b, sizeof request.by_token.b);
     reader_copy(&reader, request.by_node.b, sizeof request.by_node.b);
+    reader_copy(&reader, request.invite.b, sizeof request.invite.b);
+    request.terms = join_terms_read(&reader);
+    reader_copy(&reader, request.consent.b, sizeof request.consent.b);
     reader_copy(&reader, request.proof.b, sizeof request.proof.b);
     if (!reader_is_done(&reader) || is_chosen > 1 || !name_is_valid(name))
         return JOIN_MALFORMED;
@@ -31,6 +47,9 @@ void join_request_encode(const struct join_request *request, struct buffer *out)
     buffer_add_u8(out, request->is_chosen);
     buffer_add(out, request->by_token.b, sizeof request->by_token.b);
     buffer_add(out, request->by_node.b, sizeof request->by_node.b);
+    buffer_add(out, request->invite.b, sizeof request->invite.b);
+    join_terms_encode(&request->terms, out);
+    buffer_add(out, request->consent.b, sizeof request->consent.b);
     buffer_add(out, request->proof.b, sizeof request->proof.b);
 }
 

@@ -2,15 +2,17 @@
 // STREAM_JOIN stream.
 //
 //   new node -> inviter   REQUEST   node key 32 | runner key 32 | name | chosen 1 | token signature 64 |
-//                                   node signature 64 | admission proof 64
-//   inviter -> new node   RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
+//                                   node signature 64 | invite id 32 | terms | consent 64 | proof 64
+//   inviter -> new node   TERMS     use 4 | time 8: the request must be signed again with these values
+//                         RECORDS   a list of envelopes (proto/peer/message.h), repeated as needed
 //                         ADMITTED  the admission's record id 32; ends the inviter's reply
 //                         REFUSED   an error message for the user
 //   new node -> inviter   KEYS      its keys record (kind 0x12), so that the fleet can reach it immediately;
 //                                   otherwise the node introduces itself over a stream later
 // The first two signatures cover "katydid-join-request-1\0" | stream hash | both keys | name | chosen, so
-// they cannot be replayed on another connection. The proof goes into the admission
-// (proto/record/admission_proof.h).
+// they cannot be replayed on another connection. The consent and the proof go into the admission
+// (proto/record/admission_proof.h). They cover the terms, which only the inviter knows, so the first request
+// has zeros there. The inviter sends new terms if another node has consumed that use meanwhile.
 #ifndef PROTO_PEER_JOIN_MESSAGES_H
 #define PROTO_PEER_JOIN_MESSAGES_H
 
@@ -27,6 +29,12 @@ enum join_type {
     JOIN_ADMITTED,
     JOIN_REFUSED,
     JOIN_KEYS,
+    JOIN_TERMS,
+};
+
+struct join_terms { // the fields of an admission that the inviter chooses
+    uint32_t use;
+    int64_t at_ms;
 };
 
 struct join_request {
@@ -36,8 +44,13 @@ struct join_request {
     bool is_chosen; // the user chose the name explicitly, so the new node may reuse a dead node's name
     struct signature by_token;
     struct signature by_node;
-    struct signature proof; // copied into the admission, where every node verifies it
+    struct hash invite;
+    struct join_terms terms;
+    struct signature consent, proof; // copied into the admission, where every node verifies them
 };
+
+struct join_terms join_terms_read(struct reader *reader);
+void join_terms_encode(const struct join_terms *terms, struct buffer *out);
 
 int join_request_decode(struct bytes body, struct join_request *ret) WARN_UNUSED;
 void join_request_encode(const struct join_request *request, struct buffer *out);

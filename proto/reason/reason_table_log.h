@@ -183,7 +183,11 @@
         "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
     ROW(FINDING_INVITE_REUSED, OTHER, \
         "node {inviter} admitted both {node} and {other} for one use of an invite, so it may be " \
-        "compromised; remove any node that you do not know with `katydid expel NODE`") \
+        "compromised, and neither gets new secrets; remove any node that you do not know with " \
+        "`katydid expel NODE`") \
+    ROW(FINDING_RUNNER_KEY_CONFLICT, OTHER, \
+        "node {node} joined twice with different runner keys, so it may be compromised and gets no new " \
+        "secrets; replace it with `katydid invite --replace NODE`") \
     ROW(FINDING_ZONE_DATA_DIFFERS, OTHER, \
         "time zone data differs for {zone} from that of node {node}: {here} here, {there} there; jobs " \
         "follow the rules on {counting}|; update tzdata on all nodes") \

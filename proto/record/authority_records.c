@@ -138,6 +138,8 @@ static void invite_check(struct codec *codec, void *out)
 {
     const struct invite *invite = out;
     codec_check(codec, invite_is_pattern(bytes_of_text(invite->name_pattern)));
+    codec_check(codec, invite->kept.size % AUTHORITY_KEPT_SIZE == 0);
+    codec_check(codec, invite->is_final ? !invite->uses && !invite->expels.size : !invite->kept.size);
 }
 
 static const struct codec_field INVITE_FIELDS[] = {
@@ -148,12 +150,15 @@ static const struct codec_field INVITE_FIELDS[] = {
     CODEC_INSTANT(5, struct invite, expires_ms),
     CODEC_TEXT(6, struct invite, name_pattern, LIMIT_NAME_SIZE_MAX),
     CODEC_COUNTER(7, struct invite, authority_number),
-    CODEC_BYTES(8, struct invite, expels, LIMIT_RECORD_SIZE_MAX),
+    CODEC_BYTES(8, struct invite, expels, LIMIT_AUTHORITY_SIZE_MAX),
     CODEC_NUMBER(9, struct invite, made_ms, 0, LIMIT_WALL_MS_MAX),
     CODEC_ANY(10, struct invite, is_worker),
+    CODEC_ANY(465, struct invite, is_final),
+    CODEC_BYTES(466, struct invite, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
 };
-static const struct codec_record INVITE = {AUTHORITY_RECORD(INVITE_FIELDS, struct invite, invite),
-                                           .read = invite_check};
+static const struct codec_record INVITE = {
+    CODEC_ROWS(INVITE_FIELDS, struct invite), .descriptor = &katydid__authority__invite__descriptor,
+    .is_exact = true, .body_max = LIMIT_NODE_RECORD_SIZE_MAX, .read = invite_check};
 
 CODEC_FUNCTIONS(invite, struct invite, INVITE);
 
@@ -166,6 +171,7 @@ static const struct codec_field ADMISSION_FIELDS[] = {
     CODEC_ID(8, struct admission, runner_key),
     CODEC_ID(400, struct admission, proof),
     CODEC_NAME_OR_EMPTY(401, struct admission, requested_name),
+    CODEC_ID(465, struct admission, consent),
 };
 static const struct codec_record ADMISSION = {
     AUTHORITY_RECORD(ADMISSION_FIELDS, struct admission, admission)};

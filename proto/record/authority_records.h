@@ -103,6 +103,10 @@ struct invite { // envelope kind 0x10, signed by an operator
     uint64_t authority_number;
     struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
     bool is_worker;      // the invited nodes are workers, not peers
+    // Only with 0 uses, and from a key without restrictions: every admission for this token is void unless
+    // `kept` lists the first AUTHORITY_KEPT_SIZE bytes of its id
+    bool is_final;
+    struct bytes kept;
 };
 
 struct admission { // envelope kind 0x11, signed by the inviting node
@@ -112,6 +116,7 @@ struct admission { // envelope kind 0x11, signed by the inviting node
     char name[NAME_SIZE];
     int64_t at_ms;
     struct public_key runner_key; // X25519; secrets are sealed to it
+    struct signature consent;     // made by the joining node with its own key
     struct signature proof;       // made by the joining node with the token's key (record/admission_proof.h)
     char requested_name[NAME_SIZE]; // the name that `proof` covers if the invite dictates `name`, else ""
 };

@@ -87,7 +87,7 @@ static struct bytes add_proof(struct bytes body, struct buffer *out)
     if (admission_decode(body, &arena, &admission) != 0)
         return body;
     envelope_keypair(token.seed, &holder.key, &holder.secret);
-    admission.proof = admission_proof_sign(&admission, &holder.secret);
+    admission_proof_sign(&admission, &holder.secret, &signers[MACHINE].secret);
     admission_encode(&admission, out);
     return buffer_view(out);
 }

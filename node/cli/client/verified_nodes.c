@@ -77,6 +77,7 @@ int nodes_load(struct session *session)
     RETURN_IF_ERROR(client_end(client));
     if (!nodes_fill(buffer_view(&records), log, &session->directory))
         return print_failure("the agent sent forged or malformed node records; do not trust it");
+    directory_resolve_names(&session->directory);
     return COMMAND_DONE;
 }
 
@@ -170,13 +171,13 @@ int nodes_fit_pin(struct session *session, struct definition *definition)
 int nodes_check_scope(const struct session *session, const struct labels *labels)
 {
     const struct signer *signer = &session->signer;
-    struct node_id operator_ = node_id_of(&signer->key.key);
-    const struct permission_request request = {
-        .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
+    const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
     RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
-    if (permission_check(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
-        return print_failure("operator %s may invite only nodes that have the labels listed in its grant",
-                             signer->operator_->name);
+    if (!scope_is_unrestricted(scope) && !scope_may_invite(scope, labels))
+        return print_failure(
+            "operator %s may invite only nodes that have the labels listed in its grant, and no "
+            "others; `katydid key list` shows them",
+            signer->operator_->name);
     return COMMAND_DONE;
 }
 
@@ -214,16 +215,42 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
     return envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
 }
 
+// Lists the admissions in effect that the node `inviter` signed, or else those for the token of `invite`.
+static void list_admissions(const struct directory *directory, const struct node_id *inviter,
+                            const struct invite *invite, bool with_shared, struct buffer *out)
+{
+    buffer_clear(out);
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));) {
+        const struct directory_record *admission = node->admission;
+        if (admission && (with_shared || !node->shares_use) &&
+            (inviter ? node_id_equal(&admission->signer, inviter)
+                     : directory_record_has_token(admission->invite, invite)))
+            buffer_add(out, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
+    }
+}
+
+bool nodes_list_kept(const struct directory *directory, const struct node_id *inviter,
+                     const struct invite *invite, struct buffer *out)
+{
+    const size_t size_max = (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE;
+    list_admissions(directory, inviter, invite, true, out);
+    if (out->size <= size_max)
+        return true;
+    // A stolen node must not prevent its expulsion by planting more nodes than the list can hold
+    list_admissions(directory, inviter, invite, false, out);
+    if (out->size <= size_max)
+        print_notice("more than %d nodes were admitted, so those that share one use of an invite lose their "
+                     "membership; add your own again with `katydid join --anew`",
+                     LIMIT_KEPT_COUNT_MAX);
+    return out->size <= size_max;
+}
+
 int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
                 struct buffer *out)
 {
     struct node_record record = nodes_record(session, node);
     CLEANUP(buffer_deinit) struct buffer kept = {0};
-    // Only the admissions in effect are listed, so the node cannot overflow the list by signing copies of one
-    for (const struct directory_node *other = NULL; (other = directory_next(&session->directory, other));)
-        if (other->admission && node_id_equal(&other->admission->signer, &node->id))
-            buffer_add(&kept, other->admission->id.hash.b, AUTHORITY_KEPT_SIZE);
-    if (kept.size > (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE)
+    if (!nodes_list_kept(&session->directory, &node->id, NULL, &kept))
         return print_failure("%s cannot be expelled: it admitted more than %d nodes, too many for one record",
                              node->name, LIMIT_KEPT_COUNT_MAX);
     record.is_expelled = true;

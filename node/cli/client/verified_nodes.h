@@ -46,5 +46,10 @@ int nodes_expel(const struct session *session, const struct directory_node *node
                 struct buffer *out) WARN_UNUSED;
 struct record_id nodes_sign(const struct session *session, const struct node_record *record,
                             struct buffer *out);
+// Replaces the contents of `out` with the id prefixes of the admissions that stay valid when the node
+// `inviter` is expelled, or, if that is NULL, when the token of `invite` is revoked. Returns false if they
+// are too many.
+bool nodes_list_kept(const struct directory *directory, const struct node_id *inviter,
+                     const struct invite *invite, struct buffer *out) WARN_UNUSED;
 
 #endif

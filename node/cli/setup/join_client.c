@@ -8,6 +8,8 @@
 #include "proto/record/admission_proof.h"
 #include "proto/record/record_batch_framing.h"
 
+enum { REQUEST_COUNT_MAX = 1024 };
+
 void join_client_init(struct join_client *client, const struct join_client_options *options)
 {
     struct public_key token_key;
@@ -37,22 +39,28 @@ struct buffer *join_client_output(struct join_client *client)
     return stream_output(&client->stream);
 }
 
-static void request(struct join_client *client)
+static void request(struct join_client *client, struct join_terms terms)
 {
     struct envelope_signer node = agent_keys_signer(client->options.keys);
     struct public_key token_key;
     struct secret_key token_secret;
     struct join_request request = {.node_key = node.key,
                                    .runner_key = client->options.runner_key,
-                                   .is_chosen = client->options.is_chosen};
+                                   .is_chosen = client->options.is_chosen,
+                                   .invite = client->options.token->invite,
+                                   .terms = terms};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     envelope_keypair(client->options.token->seed, &token_key, &token_secret);
     memcpy(request.name, client->options.name, strlen(client->options.name) + 1);
-    struct admission admission = {.invite = client->options.token->invite,
+    struct admission admission = {.invite = request.invite,
+                                  .use = terms.use,
+                                  .at_ms = terms.at_ms,
                                   .node_key = request.node_key,
                                   .runner_key = request.runner_key};
     memcpy(admission.name, request.name, sizeof admission.name);
-    request.proof = admission_proof_sign(&admission, &token_secret);
+    admission_proof_sign(&admission, &token_secret, &node.secret);
+    request.consent = admission.consent;
+    request.proof = admission.proof;
     join_request_sign(&request, stream_hash(&client->stream), &token_secret, &node.secret);
     join_request_encode(&request, &body);
     int outcome = stream_send(&client->stream, JOIN_REQUEST, buffer_view(&body));
@@ -70,7 +78,7 @@ static int handle_answer(struct join_client *client, const struct public_key *re
     client->stream_outcome = stream_confirm(&client->stream, (struct bytes){0});
     if (client->stream_outcome)
         return JOIN_CLIENT_BROKEN;
-    request(client);
+    request(client, (struct join_terms){0});
     return 0;
 }
 
@@ -89,9 +97,22 @@ static int collect_records(struct join_client *client, struct bytes body)
     return 0;
 }
 
+// Repeats the request with the inviter's terms. Each node that joins at the same time can cause one repeat.
+static int accept_terms(struct join_client *client, struct bytes body)
+{
+    struct reader reader = reader_of(body);
+    const struct join_terms terms = join_terms_read(&reader);
+    if (!reader_is_done(&reader) || ++client->request_count > REQUEST_COUNT_MAX)
+        return JOIN_CLIENT_MALFORMED;
+    request(client, terms);
+    return 0;
+}
+
 static int handle_frame(struct join_client *client, uint8_t type, struct bytes body)
 {
     switch (type) {
+    case JOIN_TERMS:
+        return accept_terms(client, body);
     case JOIN_RECORDS:
         return collect_records(client, body);
     case JOIN_ADMITTED:

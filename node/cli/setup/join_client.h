@@ -37,6 +37,7 @@ struct join_client_options {
 struct join_client {
     struct join_client_options options;
     struct stream stream;
+    size_t request_count;
     int outcome;           // one of JOIN_CLIENT_*, or 0 while the join is in progress
     int stream_outcome;    // the stream's error, if `outcome` is JOIN_CLIENT_BROKEN
     struct buffer records; // owned; the received records (proto/record/record_batch_framing.h)

@@ -11,6 +11,7 @@
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/net.h"
 
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {
@@ -53,6 +54,15 @@ static void reply_nodes(struct api *api, uint64_t client, const struct node_id *
         }
 }
 
+// Sends the revocations of tokens that `signer` signed. Without them, those tokens would be valid again.
+static void reply_revocations(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (const struct directory_record *record = NULL;
+         (record = join_sessions_next_record(api->net, record, ENVELOPE_INVITE));)
+        if (!record->body.invite.uses && node_id_equal(&record->signer, signer))
+            reply_with_id(api, client, &record->id, directory_record_bytes(record));
+}
+
 void api_signed(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct node_id signer;
@@ -62,6 +72,7 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
     }
     reply_jobs(api, client, &signer);
     reply_nodes(api, client, &signer);
+    reply_revocations(api, client, &signer);
     answer_last(api->answers, client, 0, "%s", "");
 }
 
@@ -75,10 +86,25 @@ void api_secrets(struct api *api, uint64_t client, const struct control_request 
     answer_last(api->answers, client, 0, "%s", "");
 }
 
+// Iterates over the invites whose token has no final revocation. Pass NULL to start; returns NULL at the end.
+static const struct directory_record *next_unclosed(const struct net *net,
+                                                    const struct directory_record *last)
+{
+    while ((last = join_sessions_next_record(net, last, ENVELOPE_INVITE))) {
+        const struct directory_record *revocation = net->self->directory.final_revocations;
+        while (revocation && !directory_record_has_token(revocation, &last->body.invite))
+            revocation = revocation->next;
+        if (last->body.invite.uses && !revocation)
+            break;
+    }
+    return last;
+}
+
 void api_invites(struct api *api, uint64_t client, const struct control_request *request)
 {
-    (void)request;
-    for (const struct directory_record *invite = NULL; (invite = join_sessions_next_open(api->net, invite));)
+    for (const struct directory_record *invite = NULL;
+         (invite = request->with_spent ? next_unclosed(api->net, invite)
+                                       : join_sessions_next_open(api->net, invite));)
         api_reply_record(api, client, directory_record_bytes(invite));
     answer_last(api->answers, client, 0, "%s", "");
 }

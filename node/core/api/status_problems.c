@@ -146,7 +146,7 @@ static void compare_names(const struct api *api, struct found *found)
         const struct directory_node *loser = nodes[nodes[i - 1]->has_lost_name ? i - 1 : i];
         hex_encode(loser->id.b, NODE_ID_SIZE, id);
         id[8] = 0;
-        if (!loser->has_weak_name)
+        if (!loser->has_restricted_invite)
             add_problem(found, about(CONTROL_OF_NODE, loser->name),
                         reason_make(REASON_FINDING_DUPLICATE_NAME, loser->name, id));
     }
@@ -161,8 +161,8 @@ static int compare_use(const void *left, const void *right)
     return order ? order : (one->use > other->use) - (one->use < other->use);
 }
 
-// Reports admissions that an honest inviter does not sign: for a name that a restricted key may not take, or
-// for a use of an invite that another node has consumed. The nodes need not be online.
+// Reports admissions that honest nodes do not sign: with a second runner key, for a name that a restricted
+// key may not take, or for a use of an invite that another node has consumed. The nodes need not be online.
 static void check_admissions(const struct api *api, struct found *found)
 {
     const struct directory_node **nodes = NULL;
@@ -171,8 +171,12 @@ static void check_admissions(const struct api *api, struct found *found)
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         if (!node->admission || node->is_revoked)
             continue;
-        *APPEND(nodes, count, capacity) = node;
-        if (!node->has_weak_name || !node->has_lost_name)
+        if (node->shares_use)
+            *APPEND(nodes, count, capacity) = node;
+        if (node->has_runner_conflict)
+            add_problem(found, about(CONTROL_OF_NODE, node->name),
+                        reason_make(REASON_FINDING_RUNNER_KEY_CONFLICT, node->name));
+        if (!node->has_restricted_invite || !node->has_lost_name)
             continue;
         hex_encode(node->id.b, NODE_ID_SIZE, id);
         id[8] = 0;

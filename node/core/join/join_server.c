@@ -29,35 +29,40 @@
 
 enum {
     SENT_MEMBERS_MAX = 16,
+    TERMS_AGE_MS_MAX = 30 * 1000, // how long a joining node may take to sign the time of its admission
     BATCH_BYTES = 48 * 1024,
     // Directory bytes sent to a joining node, enough for about 600 nodes; its agent fetches the rest later
     DIRECTORY_BYTES = 256 * 1024,
 };
 
-static const struct directory_record *find_invite(const struct ingest *ingest,
-                                                  const uint8_t tag[STREAM_TAG_SIZE])
+static bool is_own_invite(const struct ingest *ingest, const struct directory_record *record)
+{
+    return record && record->kind == ENVELOPE_INVITE && record->is_live && record->body.invite.uses &&
+           node_id_equal(&record->body.invite.inviter, &ingest->self->id);
+}
+
+// Returns true if `tag` belongs to a token for this node. The tag does not identify the invite, because any
+// key with `invite` can sign another invite for the same token.
+static bool is_tag_known(const struct ingest *ingest, const uint8_t tag[STREAM_TAG_SIZE])
 {
     for (const struct directory_record *record = NULL;
          (record = join_sessions_next_record(ingest->net, record, ENVELOPE_INVITE));) {
         uint8_t own[TOKEN_TAG_SIZE];
-        if (!record->is_live || !record->body.invite.uses ||
-            !node_id_equal(&record->body.invite.inviter, &ingest->self->id))
+        if (!is_own_invite(ingest, record))
             continue;
         token_tag(&ingest->self->fleet, &record->body.invite.token_key, own);
         if (memcmp(own, tag, sizeof own) == 0)
-            return record;
+            return true;
     }
-    return NULL;
+    return false;
 }
 
 bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE])
 {
-    const struct directory_record *invite = find_invite(ingest, tag);
-    if (!invite) {
+    if (!is_tag_known(ingest, tag)) {
         ingest->self->rejected++;
         return false;
     }
-    link->invite = invite->id;
     link->is_joining = true;
     return stream_accept(&link->stream) == 0;
 }
@@ -75,14 +80,15 @@ static bool refuse(struct ingest *ingest, struct link *link, const char *format,
 // Returns the unsigned admission for a join request. A node name set in the invite overrides the requested
 // one.
 static struct admission admission_of(const struct directory_record *invite,
-                                     const struct join_request *request, uint32_t use, int64_t wall_ms)
+                                     const struct join_request *request)
 {
     struct admission admission = {.invite = invite->id.hash,
-                                  .use = use,
+                                  .use = request->terms.use,
                                   .node_key = request->node_key,
                                   .runner_key = request->runner_key,
+                                  .consent = request->consent,
                                   .proof = request->proof,
-                                  .at_ms = wall_ms};
+                                  .at_ms = request->terms.at_ms};
     const char *pattern = invite->body.invite.name_pattern;
     const bool is_dictated = !strchr(pattern, '*');
     snprintf(admission.name, sizeof admission.name, "%s", is_dictated ? pattern : request->name);
@@ -148,10 +154,11 @@ static void expel_replaced(struct ingest *ingest, const struct invite *invite)
 }
 
 // Refuses the request and returns true if the token cannot be used now.
-static bool is_token_refused(struct ingest *ingest, struct link *link, const struct invite *invite,
+static bool is_token_refused(struct ingest *ingest, struct link *link, const struct directory_record *record,
                              const struct invite_uses *uses)
 {
-    if (join_sessions_find_revocation(ingest->net, invite))
+    const struct invite *invite = &record->body.invite;
+    if (join_sessions_find_revocation(ingest->net, record))
         (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
     else if (uses->next >= invite->uses)
         (void)refuse_used(ingest, link, uses);
@@ -173,12 +180,22 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
     return true;
 }
 
+static bool send_terms(struct link *link, const struct join_terms *terms)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    join_terms_encode(terms, &body);
+    return stream_send(&link->stream, JOIN_TERMS, buffer_view(&body)) == 0;
+}
+
 static bool handle_request(struct ingest *ingest, struct link *link, struct bytes body)
 {
     struct join_request request;
     struct ingest_result result = {.text = ""};
-    const struct directory_record *invite = directory_find_record(&ingest->self->directory, &link->invite);
-    if (!invite || join_request_decode(body, &request) ||
+    const struct directory_record *invite =
+        join_request_decode(body, &request)
+            ? NULL
+            : directory_find_record(&ingest->self->directory, &(struct record_id){request.invite});
+    if (!is_own_invite(ingest, invite) ||
         !join_request_verify(&request, stream_hash(&link->stream), &invite->body.invite.token_key))
         return refuse(ingest, link, "the request is not signed by the token's key");
     struct invite_uses uses = join_sessions_count_uses(ingest->net, &invite->id, &request.node_key);
@@ -186,9 +203,13 @@ static bool handle_request(struct ingest *ingest, struct link *link, struct byte
     if (uses.own) {
         session.admission = uses.own->id;
     } else {
-        if (is_token_refused(ingest, link, &invite->body.invite, &uses))
+        if (is_token_refused(ingest, link, invite, &uses))
             return true;
-        const struct admission admission = admission_of(invite, &request, uses.next, ingest->self->wall_ms);
+        const struct join_terms terms = {uses.next, ingest->self->wall_ms};
+        if (request.terms.use != terms.use || request.terms.at_ms > terms.at_ms ||
+            request.terms.at_ms < terms.at_ms - TERMS_AGE_MS_MAX)
+            return send_terms(link, &terms);
+        const struct admission admission = admission_of(invite, &request);
         if (!admission_proof_verify(&admission, &invite->body.invite))
             return refuse(ingest, link, "the request is not signed by the token's key");
         expel_replaced(ingest, &invite->body.invite);

@@ -25,15 +25,14 @@ join_sessions_next_record(const struct net *net, const struct directory_record *
     return last;
 }
 
-// Returns the record that revokes the invite, or NULL. A revocation is stored as an invite with the same
-// token and zero uses.
 const struct directory_record *join_sessions_find_revocation(const struct net *net,
-                                                             const struct invite *invite)
+                                                             const struct directory_record *invite)
 {
     const struct directory_record *record = NULL;
     while ((record = join_sessions_next_record(net, record, ENVELOPE_INVITE)))
-        if (record->is_live && record->body.invite.uses == 0 &&
-            memcmp(&record->body.invite.token_key, &invite->token_key, sizeof invite->token_key) == 0)
+        if (record->body.invite.uses == 0 && directory_record_has_token(record, &invite->body.invite) &&
+            (node_id_equal(&record->signer, &invite->signer) ||
+             directory_record_is_unrestricted(record, &record->id.hash, &net->self->authority)))
             break;
     return record;
 }
@@ -69,7 +68,7 @@ const struct directory_record *join_sessions_next_open(const struct net *net,
     while ((last = join_sessions_next_record(net, last, ENVELOPE_INVITE))) {
         const struct invite *invite = &last->body.invite;
         if (last->is_live && invite->expires_ms > net->self->wall_ms &&
-            !join_sessions_find_revocation(net, invite) &&
+            !join_sessions_find_revocation(net, last) &&
             join_sessions_count_uses(net, &last->id, &no_key).next < invite->uses)
             break;
     }

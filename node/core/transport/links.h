@@ -41,7 +41,6 @@ struct link {
     bool is_stalled;          // a ping is overdue (link_monitor.h)
     bool is_kept;             // the link is needed while it is idle, and gets keepalives
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
-    struct record_id invite;  // the invite that a joining peer uses
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
     uint64_t message_ms;     // time of the last message in either direction, not counting keepalives

@@ -121,6 +121,19 @@ static bool is_listed(struct check *check, const struct rollback_entry *latest)
                                   (struct definition_due){.is_signed = true}, check->context->wall_ms);
 }
 
+// Returns true if the rollback guard has forgotten the job's definition although the one in the START frame
+// is valid. A narrowing grant has that effect on a definition that the granting node had not seen.
+static bool is_forgotten(const struct check *check, const struct rollback_entry *latest)
+{
+    if (!latest || latest->definition.incarnation ||
+        latest->deleted.incarnation > check->definition.incarnation)
+        return false;
+    struct permission_request request = permission_for_definition(&check->definition);
+    request.record = &check->entry->id;
+    return permission_check(&check->context->verified->authority, &check->entry->signer, &request) ==
+           PERMISSION_GRANTED;
+}
+
 static int rule_definition(struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -128,6 +141,8 @@ static int rule_definition(struct check *check)
         return check_need(check, &check->start->definition);
     const struct rollback_entry *latest =
         rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
+    if (is_forgotten(check, latest))
+        return check_need(check, &check->start->definition);
     uint64_t incarnation = latest ? rollback_incarnation(latest) : 0;
     if (incarnation == 0)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);

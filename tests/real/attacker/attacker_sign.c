@@ -113,8 +113,8 @@ int attacker_sign_admission(int argc, char **argv)
     struct admission admission = {.invite = token.invite, .node_key = planted.key, .at_ms = clock_wall_ms()};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     snprintf(admission.name, sizeof admission.name, "%s", argv[3]);
-    admission.proof =
-        admission_proof_sign(&admission, strcmp(argv[4], "token") == 0 ? &holder.secret : &inviter.secret);
+    admission_proof_sign(&admission, strcmp(argv[4], "token") == 0 ? &holder.secret : &inviter.secret,
+                         &planted.secret);
     admission_encode(&admission, &body);
     envelope_sign(&inviter, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
     write_record(argv[0], &envelope);

@@ -352,17 +352,18 @@ def relay(connection, address, upward, downward):
 
 
 MESSAGE_1, MESSAGE_2 = 4 + 32 + 64, 4 + 32 + 48 + 16
+TERMS_MAX = 64  # bound on the frame with the use number and time, which precedes the admission
 
 
 def drop_reply(address):
-    """Returns a proxy handler that passes the handshake and then drops the inviting node's reply."""
+    """Returns a proxy handler that passes the handshake and the terms, and then drops the inviting node's reply."""
     def serve(connection):
         count = 0
 
         def downward(data):
             nonlocal count
             count += len(data)
-            if count > MESSAGE_2:
+            if count > MESSAGE_2 + TERMS_MAX:
                 raise OSError("cut")
             return data
         relay(connection, address, lambda data: data, downward)

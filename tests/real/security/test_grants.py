@@ -3,7 +3,7 @@ import os
 
 import fleet
 import fleet_case
-from three_nodes import Mark
+from three_nodes import Mark, ThreeNodeCase
 
 NEVER = ["--at", "in 9h"]
 
@@ -141,6 +141,31 @@ class OneNode(GrantCase):
         self.one.run("key", "grant", "bob", "--slots", "all")
         self.release("lab/second")
         self.release("lab/first")
+
+
+class ThreeNodes(ThreeNodeCase):
+    agent_options = ("--slots", "4")
+
+    def test_slot_limit_holds_for_shards_and_after_a_failover(self):
+        one = self.nodes[0]
+        key = one.operator("bob", "--namespace", "lab", "--slots", "1")
+        mark, busy, overlap = self.mark("mark"), self.fleet.path("busy-$KATYDID_NODE"), self.fleet.path("overlap")
+        script = f"if mkdir {busy}; then sleep 0.2; rmdir {busy}; else touch {overlap}; fi; {mark.line}"
+        one.run("--operator", key, "add", "lab/split", "--every", "2s", "--shards", "6", *fleet.USER, "--shell", script)
+
+        def wait_for_two_runs():
+            count = len(mark.starts())
+            fleet.wait_until(lambda: len(mark.starts()) >= count + 12, 60, "twelve more shards end")
+            self.assertFalse(os.path.exists(overlap))
+
+        wait_for_two_runs()
+        owner = self.owner_of("lab/split")
+        owner.kill()
+        survivors = self.others(owner)
+        fleet.wait_until(lambda: all(node.ask("owner", "lab/split")["owner"] != owner.name for node in survivors), 60, "a failover")
+        wait_for_two_runs()
+        survivors[0].run("key", "grant", "bob", "--slots", "all")  # without the limit, shards do overlap
+        fleet.wait_until(lambda: os.path.exists(overlap), 60, "two shards run at once")
 
 
 if __name__ == "__main__":

@@ -117,6 +117,30 @@ class NodeRecords(fleet_case.FleetCase):
         three_nodes.wait_for_run(prod, "tick")
         self.assertEqual(set(self.members()), {"first", "prod"})
 
+    def test_revoked_token_plants_no_node(self):
+        key, _ = self.restricted_key()
+        stolen = self.fleet.join("stolen", self.first)
+        token = self.first.run("invite").stdout
+        self.assertIn("and no others", self.first.run("--operator", key, "invite", "--label", "site=lab", "--label", "role=db",
+                                                      status=fleet.FAILED).stderr)
+        self.first.run("--operator", key, "invite", "--label", "site=lab")
+        self.assertEqual([row["by"] for row in self.first.ask("--operator", key, "invite", "--revoke")], ["bob"])
+        self.fleet.node("prod").run("join", "-", "--name", "prod", stdin=token)  # bob did not revoke this token
+
+        def put_admission(name, status):
+            self.attack("sign-admission", self.record, self.first.directory, token.strip(), name, "token")
+            return self.attack("put", self.first.directory, self.record, status=status)
+
+        put_admission("before", fleet.DONE)
+        self.first.run("expel", "before")
+        self.assertEqual(self.first.ask("invite", "--revoke"), [])  # no token is open, but the used ones are closed
+        self.assertIn("token was revoked", put_admission("after", fleet.FAILED))
+        self.first.stop()
+        self.first.start()
+        self.assertIn("token was revoked", put_admission("after", fleet.FAILED))
+        self.assertEqual(set(self.members()), {"first", "stolen", "prod"})
+        self.assertNotIn("is not a member", self.problems(stolen))
+
     def test_node_without_a_valid_admission_says_so(self):
         two = self.fleet.join("two", self.first)
         self.attack("sign-node", self.record, self.admin, "1", self.first.directory, "first", "lab", "expel")

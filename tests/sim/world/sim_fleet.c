@@ -104,7 +104,7 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
     out[0].id = envelope_sign(&fleet->operator_, ENVELOPE_INVITE, buffer_view(&body), &out[0].envelope);
     admission.invite = out[0].id.hash;
     snprintf(admission.name, sizeof admission.name, "n%zu", node + 1);
-    admission.proof = admission_proof_sign(&admission, &joiner.secret);
+    admission_proof_sign(&admission, &joiner.secret, &joiner.secret);
     buffer_clear(&body);
     admission_encode(&admission, &body);
     out[1].id = envelope_sign(&first, ENVELOPE_ADMISSION, buffer_view(&body), &out[1].envelope);

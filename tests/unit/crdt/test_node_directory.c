@@ -360,12 +360,14 @@ static void inviter_cannot_change_what_the_joiner_signed(void **state)
     named.name_pattern = "dictated";
     struct support_envelope envelope = invited(&invite), other = invited(&named);
     struct admission good = an_admission(&envelope, 0, SECOND);
-    good.proof = admission_proof_sign(&good, &token.secret);
-    struct admission bad[] = {good, good, good, good, good, good};
+    support_prove(&good, &token.secret);
+    struct admission bad[] = {good, good, good, good, good, good, good, good};
+    bad[6].use++;
+    bad[7].at_ms--;
     bad[0].node_key = support_signer(NULL, THIRD).key;
     bad[1].runner_key.b[0] ^= 1;
-    bad[2].proof = admission_proof_sign(&good, &first.secret);
-    for (size_t i = 3; i < COUNT_OF(bad); i++)
+    support_prove(&bad[2], &first.secret);
+    for (size_t i = 3; i <= 5; i++)
         strcpy(bad[i].name, "dictated");
     strcpy(bad[4].requested_name, "gateway");
     strcpy(bad[5].requested_name, "gateway");
@@ -373,7 +375,7 @@ static void inviter_cannot_change_what_the_joiner_signed(void **state)
     for (size_t i = 0; i < COUNT_OF(bad); i++)
         assert_int_equal(submit(support_sign_admission(&first, &bad[i])), DIRECTORY_FORGED);
     assert_int_equal(submit(support_sign_admission(&first, &good)), 0);
-    bad[5].proof = admission_proof_sign(&bad[5], &token.secret);
+    support_prove(&bad[5], &token.secret);
     assert_int_equal(submit(support_sign_admission(&first, &bad[5])), 0);
     support_envelope_deinit(&envelope);
     support_envelope_deinit(&other);

@@ -66,6 +66,14 @@ struct support_envelope support_sign_invite(const struct envelope_signer *operat
     return sign(operator_, ENVELOPE_INVITE, &body);
 }
 
+void support_prove(struct admission *admission, const struct secret_key *token)
+{
+    struct envelope_signer node = {0};
+    for (unsigned i = 0; i < 256 && memcmp(&node.key, &admission->node_key, sizeof node.key) != 0; i++)
+        node = support_signer(NULL, (uint8_t)(SUPPORT_NODE + i));
+    admission_proof_sign(admission, token, &node.secret);
+}
+
 struct support_envelope support_sign_admission(const struct envelope_signer *inviter,
                                                const struct admission *admission)
 {
@@ -74,7 +82,7 @@ struct support_envelope support_sign_admission(const struct envelope_signer *inv
     const struct envelope_signer token = support_signer(NULL, SUPPORT_TOKEN);
     struct admission proved = *admission;
     if (memcmp(&proved.proof, &none, sizeof none) == 0)
-        proved.proof = admission_proof_sign(admission, &token.secret);
+        support_prove(&proved, &token.secret);
     admission_encode(&proved, &body);
     return sign(inviter, ENVELOPE_ADMISSION, &body);
 }

@@ -29,5 +29,7 @@ struct support_envelope support_sign_admission(const struct envelope_signer *inv
                                                const struct admission *admission);
 struct support_envelope support_sign_keys(const struct envelope_signer *node,
                                           const struct record_id *admission, uint64_t serial);
+// Signs the admission with `token` and with its node's key, which must come from support_signer().
+void support_prove(struct admission *admission, const struct secret_key *token);
 
 #endif

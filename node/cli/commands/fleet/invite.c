@@ -203,6 +203,8 @@ static int invite(const struct command_line *line, struct inviting *inviting)
 struct listing {
     struct session session;
     bool revokes;
+    bool is_unrestricted; // the revoking key has no restrictions
+    size_t foreign_count; // open tokens of other keys, which a restricted key cannot revoke
     struct grid grid;
     struct zone_file zone;
     json_t *documents;
@@ -235,15 +237,23 @@ static void show_invite(struct listing *listing, const char *by, const struct in
 }
 
 // Revokes a join token by signing a new invite for the same token that allows zero uses. The inviting node
-// then rejects the token. Nodes that have already joined are not affected.
-static void revoke_invite(struct session *session, struct invite *invite)
+// then rejects the token. An unrestricted key's revocation is final: it lists the nodes that have joined, and
+// no node accepts another admission, even from a stolen inviter.
+static void revoke_invite(struct listing *listing, struct invite *invite)
 {
+    CLEANUP(buffer_deinit) struct buffer kept = {0};
     invite->uses = 0;
     invite->expels = (struct bytes){0};
-    sign_invite(session, invite);
+    invite->is_final =
+        listing->is_unrestricted && nodes_list_kept(&listing->session.directory, NULL, invite, &kept);
+    invite->kept = invite->is_final ? buffer_view(&kept) : (struct bytes){0};
+    if (listing->is_unrestricted && !invite->is_final)
+        print_notice("a token admitted more than %d nodes, so only its inviting node enforces the revocation",
+                     LIMIT_KEPT_COUNT_MAX);
+    sign_invite(&listing->session, invite);
 }
 
-static int handle_invite(struct listing *listing, struct bytes record)
+static int handle_invite(struct listing *listing, struct bytes record, bool with_spent)
 {
     struct envelope envelope;
     struct invite invite;
@@ -252,28 +262,45 @@ static int handle_invite(struct listing *listing, struct bytes record)
         return print_failure("the agent sent an invite that cannot be parsed");
     const struct authority_log_operator *by =
         authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
-    show_invite(listing, by ? by->name : "?", &invite);
-    if (listing->revokes)
-        revoke_invite(&listing->session, &invite);
+    if (listing->revokes && !listing->is_unrestricted && by != listing->session.signer.operator_) {
+        listing->foreign_count++;
+        return COMMAND_DONE;
+    }
+    if (!with_spent)
+        show_invite(listing, by ? by->name : "?", &invite);
+    if (listing->revokes && with_spent == listing->is_unrestricted)
+        revoke_invite(listing, &invite);
     return COMMAND_DONE;
 }
 
-static int fetch_invites(const struct command_line *line, struct listing *listing)
+static int query_invites(struct listing *listing, bool with_spent)
 {
     struct client *client = &listing->session.client;
     struct control_reply reply;
-    RETURN_IF_ERROR(listing->revokes ? session_open_signing(line, &listing->session)
-                                     : session_open(line, &listing->session));
-    if (listing->revokes)
-        RETURN_IF_ERROR(sign_check(&listing->session.signer, SCOPE_INVITE, NULL, NULL));
     int status = COMMAND_DONE;
-    client_send(client, &(struct control_request){.kind = CONTROL_INVITES});
+    client_send(client, &(struct control_request){.kind = CONTROL_INVITES, .with_spent = with_spent});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (status == COMMAND_DONE)
-            status = handle_invite(listing, reply.is.record);
+            status = handle_invite(listing, reply.is.record, with_spent);
     int end = client_end(client);
-    RETURN_IF_ERROR(status == COMMAND_DONE ? end : status);
-    return session_put(&listing->session);
+    return status == COMMAND_DONE ? end : status;
+}
+
+// Lists the open tokens. A restricted key revokes its own among them. An unrestricted key revokes all tokens,
+// including the used and expired ones.
+static int fetch_invites(const struct command_line *line, struct listing *listing)
+{
+    struct session *session = &listing->session;
+    RETURN_IF_ERROR(listing->revokes ? nodes_open(line, session) : session_open(line, session));
+    if (listing->revokes) {
+        RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_INVITE, NULL, NULL));
+        listing->is_unrestricted =
+            scope_is_unrestricted(permission_find_scope(&session->trust.log, &session->signer.operator_->id));
+    }
+    RETURN_IF_ERROR(query_invites(listing, false));
+    if (listing->is_unrestricted)
+        RETURN_IF_ERROR(query_invites(listing, true));
+    return session_put(session);
 }
 
 static void print_invites(const struct command_line *line, struct listing *listing)
@@ -285,7 +312,11 @@ static void print_invites(const struct command_line *line, struct listing *listi
     }
     if (count)
         grid_print(&listing->grid, stdout);
-    if (listing->revokes)
+    if (listing->foreign_count)
+        print_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
+                     "which only a key without restrictions may revoke",
+                     count, listing->foreign_count);
+    else if (listing->revokes)
         print_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
                      "that already joined",
                      count);

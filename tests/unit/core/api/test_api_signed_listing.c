@@ -87,10 +87,21 @@ static void invite_is_open_until_expired_or_revoked(void **state)
     assert_int_equal(count_invites(), 0);
 }
 
+// A revocation that the list omitted would become void with its signer's key, and reopen the token.
+static void revocations_of_tokens_are_listed(void **state)
+{
+    (void)state;
+    add_invite(1, 1, SUPPORT_WALL_MS + 1000);
+    const size_t count = query_signed_by(&core->keys.alice)->count;
+    add_invite(1, 0, SUPPORT_WALL_MS + 1000);
+    assert_int_equal(query_signed_by(&core->keys.alice)->count, count + 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
+        SUPPORT_CORE_TEST(revocations_of_tokens_are_listed),
         SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
         SUPPORT_CORE_TEST(invite_is_open_until_expired_or_revoked),
     };

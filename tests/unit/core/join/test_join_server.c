@@ -265,7 +265,7 @@ static bool is_answered(uint8_t type, struct bytes body)
 static struct buffer sign_request(struct bytes stream_hash, const uint8_t token_seed[32],
                                   const struct envelope_signer *node, const struct public_key *node_key)
 {
-    struct join_request request = {.node_key = *node_key, .name = "gateway"};
+    struct join_request request = {.node_key = *node_key, .name = "gateway", .invite = inviter.token.invite};
     struct public_key token_key;
     struct secret_key token_secret;
     struct buffer body = {0};

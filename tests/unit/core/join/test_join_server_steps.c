@@ -191,6 +191,23 @@ static void revoked_token_is_refused(void **state)
     assert_refused("camera", "was revoked");
 }
 
+// Anybody with `invite` can copy a token's public key into another invite.
+static void other_invites_for_the_same_token_are_ignored(void **state)
+{
+    (void)state;
+    const struct hash own = token.invite;
+    for (uint32_t uses = 2; uses < 18; uses++) // some have lower record ids
+        add_invite(uses);
+    token.invite = own;
+    assert_true(start_join("camera"));
+    flush_writes();
+    assert_int_equal(join_client.outcome, JOIN_CLIENT_ADMITTED);
+    const struct admission *admission =
+        &directory_find_record(&core->self.directory, &join_client.admission)->body.admission;
+    assert_true(hash_equal(&admission->invite, &own));
+    assert_int_equal(admission->at_ms, core->self.wall_ms);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 static void leaving_node_refuses_joins(void **state)
@@ -211,6 +228,7 @@ int main(void)
         TEST(untrusted_clock_refuses_joins),
         TEST(invite_is_refused_just_after_it_expires),
         TEST(revoked_token_is_refused),
+        TEST(other_invites_for_the_same_token_are_ignored),
         TEST(leaving_node_refuses_joins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -85,12 +85,39 @@ static void expired_or_revoked_invite_is_not_open(void **state)
     const struct record_id first = invite(1, 1);
     (void)invite(2, 1);
     const struct directory_record *record = directory_find_record(&core->self.directory, &first);
-    assert_null(join_sessions_find_revocation(&core->net, &record->body.invite));
+    assert_null(join_sessions_find_revocation(&core->net, record));
     (void)invite(1, 0);
-    assert_non_null(join_sessions_find_revocation(&core->net, &record->body.invite));
+    assert_non_null(join_sessions_find_revocation(&core->net, record));
     assert_int_equal(count_open(), 1);
     support_core_advance(core, EXPIRES_MS);
     assert_int_equal(count_open(), 0);
+}
+
+static void restricted_key_revokes_only_its_own_tokens(void **state)
+{
+    (void)state;
+    struct scope scope = support_scope_all();
+    scope.slots = 1;
+    const struct envelope_signer carol = support_signer(&core->self.fleet, SUPPORT_CAROL);
+    CLEANUP(buffer_deinit) struct buffer grant = {0};
+    uint64_t needed;
+    support_trust_entry(&core->keys.trust, support_operator(SUPPORT_CAROL, &scope), &grant);
+    assert_int_equal(authority_log_add(&core->self.authority, buffer_view(&grant), &needed), 0);
+    const struct record_id id = invite(1, 1);
+    struct invite copy = directory_find_record(&core->self.directory, &id)->body.invite;
+    copy.authority_number = authority_log_get_head(&core->self.authority).number;
+    copy.uses = 0;
+    (void)add(support_sign_invite(&carol, &copy));
+    assert_int_equal(count_open(), 1);
+    for (uint8_t token = 2; token <= 3; token++) { // Carol revokes one of her tokens, and Alice the other
+        copy.token_key.b[0] += token;
+        copy.uses = 1;
+        (void)add(support_sign_invite(&carol, &copy));
+        assert_int_equal(count_open(), 2);
+        copy.uses = 0;
+        (void)add(support_sign_invite(token == 2 ? &carol : &core->keys.alice, &copy));
+        assert_int_equal(count_open(), 1);
+    }
 }
 
 static void session_is_found_by_link_until_closed(void **state)
@@ -112,6 +139,7 @@ int main(void)
         SUPPORT_CORE_TEST(invite_is_open_while_uses_remain),
         SUPPORT_CORE_TEST(returning_node_finds_its_own_admission),
         SUPPORT_CORE_TEST(expired_or_revoked_invite_is_not_open),
+        SUPPORT_CORE_TEST(restricted_key_revokes_only_its_own_tokens),
         SUPPORT_CORE_TEST(session_is_found_by_link_until_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -361,6 +361,25 @@ static void narrowing_lifts_an_unlisted_pause(void **state)
     support_attack_started(runner, &start);
 }
 
+static void narrowing_keeps_an_unlisted_definition_in_scope(void **state)
+{
+    struct support_runner *runner = *state;
+    static const char *const main_only[] = {"main"};
+    struct scope scope = support_scope_all();
+    struct envelope_signer carol = make_carol(runner, &scope);
+    struct definition definition = support_runner_definition(runner, "job", "true");
+    definition.authority_number = 3;
+    const struct hash id = support_runner_define(runner, &carol, &definition);
+    scope.namespaces = main_only;
+    assert_true(support_attack_entry(runner, support_kept(SUPPORT_CAROL, NULL, 0)));
+    assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
+    struct frame_start start = support_runner_due_start(runner, &id);
+    assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
+    (void)support_runner_define(runner, &carol, &definition);
+    const unsigned outcomes = BIT(FRAME_DENIED) | BIT(FRAME_NEED) | BIT(FRAME_ENDED);
+    assert_int_equal(support_runner_wait(runner, outcomes)->kind, FRAME_ENDED);
+}
+
 static void node_outside_the_scope_labels_is_denied(void **state)
 {
     struct support_runner *runner = *state;
@@ -570,6 +589,7 @@ int main(int argc, char **argv)
         TEST(revoking_a_definition_restores_the_previous_one),
         TEST(user_namespace_or_action_out_of_scope_is_denied),
         TEST(narrowing_lifts_an_unlisted_pause),
+        TEST(narrowing_keeps_an_unlisted_definition_in_scope),
         TEST(node_outside_the_scope_labels_is_denied),
         TEST(slots_and_priority_of_a_key_are_enforced),
         TEST(bad_signature_or_wrong_signer_is_rejected),
