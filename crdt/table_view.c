@@ -185,7 +185,7 @@ const char *table_outcome_text(int outcome)
         [TABLE_FULL] = "the job table is full",
         [TABLE_AHEAD] = "the timestamp is more than a minute ahead of this node's clock",
         [TABLE_NO_JOB] = "there is no such job",
-        [TABLE_STALE] = "the job was changed in the meantime",
+        [TABLE_STALE] = "the job or secret was changed in the meantime",
         [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
     };
     return TEXT_AT(TEXTS, outcome, "malformed record");

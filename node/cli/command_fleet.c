@@ -124,6 +124,17 @@ static const struct command_option KEY[] = {
     {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
 };
 
+static const struct command_option SECRET[] = {
+    {"node", "NODE", .help = "set, sync: seal the value to this node, which may be a worker",
+     .is_repeatable = true},
+    {"where", "K=V", .help = "set, sync: seal the value to the peers with this label", .is_repeatable = true},
+    {"all", NULL, .help = "set, sync: seal the value to all peers; the default for a new secret"},
+    {"workers", NULL, .help = "set, sync: with --where or --all, include workers"},
+    {"from-file", "FILE", .help = "set: read the value from this file",
+     .default_text = "standard input, or a prompt"},
+    {"yes", NULL, .help = "add the listed new nodes without asking; rm: delete a secret that jobs use"},
+};
+
 static const struct command_option BACKUP[] = {
     {"history", NULL, .help = "include run history and output"},
     {"no-key", NULL, .help = "leave out your operator key; `init --from` will then need a separate key file"},
@@ -193,11 +204,19 @@ static const struct command COMMANDS[] = {
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
             "root key approves the request with `key grant`, optionally with restricted permissions. A key "
             "may act on every job in its namespaces, whoever signed it."),
-    COMMAND("backup", commands_backup, "[FILE]", 0, 1, "write an encrypted backup of the fleet",
-            .example = "backup home.katydid --history", COMMAND_OPTIONS(BACKUP),
-            .details =
-                "The backup holds jobs, pauses, alert channels, labels, operators and, unless you pass "
-                "--no-key, your operator key. Restore it with `katydid init --from FILE`."),
+    COMMAND("secret", commands_secret, "set NAME|list|rm NAME|sync [NAME]", 1, SIZE_MAX,
+            "store passwords and keys for jobs, encrypted for chosen nodes",
+            .example = "secret set RESTIC_PASSWORD --node nas", COMMAND_OPTIONS(SECRET),
+            .details = "`secret set` reads a value of up to 8 KiB and encrypts it for the selected nodes; a "
+                       "new value keeps the selection. Jobs of the same namespace get it with --secret NAME "
+                       "or --secret-file NAME. `secret sync` adds the nodes that joined or were labelled "
+                       "later. No command prints a value."),
+    COMMAND(
+        "backup", commands_backup, "[FILE]", 0, 1, "write an encrypted backup of the fleet",
+        .example = "backup home.katydid --history", COMMAND_OPTIONS(BACKUP),
+        .details =
+            "The backup holds jobs, pauses, alert channels, secrets, labels, operators and, unless you pass "
+            "--no-key, your operator key. Restore it with `katydid init --from FILE`."),
 };
 
 const struct command_group command_fleet = {"Fleet", COMMANDS, COUNT_OF(COMMANDS)};

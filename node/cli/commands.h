@@ -43,6 +43,7 @@ int commands_resume(const struct command_line *line);
 int commands_rm(const struct command_line *line);
 int commands_run(const struct command_line *line);
 int commands_runs(const struct command_line *line);
+int commands_secret(const struct command_line *line);
 int commands_service(const struct command_line *line);
 int commands_set(const struct command_line *line);
 int commands_show(const struct command_line *line);

@@ -5,8 +5,9 @@
 // ephemeral key pair, as in a sealed box. The recipients are the runners of the selected nodes, and the
 // operator who set the value. Both keys are used for one record only, so the nonces are zero.
 //
-// The fleet, namespace, name and node selection are associated data. Otherwise an operator could copy the
-// ciphertext into a record of another namespace, or into one that makes `secret sync` add other nodes.
+// The fleet, namespace, name, node selection and recipients are associated data. Otherwise an operator could
+// copy the ciphertext into a record of another namespace, or into one that makes `secret sync` add other
+// nodes.
 //
 // Records are versioned like definitions (crdt/table_job_merge.h), and deleted by a `struct removal`.
 #ifndef PROTO_RECORD_SECRET_RECORD_H

@@ -8,6 +8,8 @@ void inventory_count(struct inventory *inventory, const struct authority_log *lo
         inventory->jobs += job->active != NULL;
         inventory->paused += job->active && table_job_is_paused(job, clock_wall_ms());
     }
+    for (const struct table_job *secret = NULL; (secret = table_next_secret(table, secret));)
+        inventory->secrets += secret->active != NULL;
     for (size_t i = 0; i < log->operator_count; i++)
         inventory->operators += !log->operators[i].is_revoked;
 }
@@ -15,16 +17,18 @@ void inventory_count(struct inventory *inventory, const struct authority_log *lo
 struct print_text inventory_print(const struct inventory *inventory)
 {
     const struct print_text paused = print_format(" (%zu paused)", inventory->paused);
-    return print_format("%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
-                        inventory->paused ? paused.text : "",
+    const struct print_text secrets = print_format(", %s", print_count(inventory->secrets, "secret").text);
+    return print_format("%s%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
+                        inventory->paused ? paused.text : "", inventory->secrets ? secrets.text : "",
                         print_count(inventory->operators, "operator").text,
                         print_count(inventory->nodes, "node").text, inventory->history ? "their" : "no");
 }
 
 json_t *inventory_document(const struct inventory *inventory)
 {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
-                     document_number(inventory->paused), "operators", document_number(inventory->operators),
-                     "machines", document_number(inventory->nodes), "history_records",
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
+                     document_number(inventory->paused), "secrets", document_number(inventory->secrets),
+                     "operators", document_number(inventory->operators), "machines",
+                     document_number(inventory->nodes), "history_records",
                      document_number(inventory->history));
 }

@@ -8,7 +8,7 @@
 #include "node/cli/output/print.h"
 
 struct inventory {
-    size_t jobs, paused, operators, nodes;
+    size_t jobs, paused, secrets, operators, nodes;
     size_t history; // number of history records
 };
 

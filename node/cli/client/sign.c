@@ -11,6 +11,7 @@
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/record/secret_record.h"
 
 enum {
     // Maximum record bytes per request, which leaves space for framing.
@@ -209,6 +210,7 @@ uint64_t sign_stamp(struct signer *signer)
         return id;                                                                                           \
     }
 SIGN(sign_definition, definition, ENVELOPE_DEFINITION)
+SIGN(sign_secret, secret, ENVELOPE_SECRET)
 SIGN(sign_pause, pause, ENVELOPE_PAUSE)
 SIGN(sign_removal, removal, ENVELOPE_DELETE)
 SIGN(sign_run_request, run_request, ENVELOPE_RUN_REQUEST)

@@ -10,6 +10,7 @@
 #include "node/cli/client/trust_verification.h"
 
 struct keystore_key;
+struct secret;
 
 struct signer {
     const struct trust *trust;  // borrowed
@@ -47,6 +48,7 @@ uint64_t sign_stamp(struct signer *signer);
 // appends the result to `out`. The caller sets the timestamp and the names.
 struct record_id sign_definition(const struct signer *signer, struct definition *definition,
                                  struct buffer *out);
+struct record_id sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
 struct record_id sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out);
 struct record_id sign_run_request(const struct signer *signer, struct run_request *request,

@@ -57,9 +57,7 @@ static bool disable_echo(int terminal)
     return true;
 }
 
-// Reads one line from /dev/tty without echo, leaving stdin untouched. Returns false if there is no terminal
-// or no input.
-static bool prompt(const char *question, char **ret_answer)
+bool passphrase_prompt(const char *question, char **ret_answer)
 {
     int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
     if (terminal < 0 || !disable_echo(terminal)) {
@@ -89,11 +87,12 @@ int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
         *ret_passphrase = base_copy_text(given);
         return COMMAND_DONE;
     }
-    if (!prompt(print_format("passphrase for %s: ", what).text, ret_passphrase))
+    if (!passphrase_prompt(print_format("passphrase for %s: ", what).text, ret_passphrase))
         return print_failure(
             "%s needs a passphrase, but there is no terminal to prompt on; set KATYDID_PASSPHRASE", what);
     char *again = NULL;
-    bool is_confirmed = !is_new || (prompt("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
+    bool is_confirmed =
+        !is_new || (passphrase_prompt("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
     passphrase_wipe(again);
     if (is_confirmed)
         return COMMAND_DONE;

@@ -16,6 +16,9 @@ enum {
 // Returns $KATYDID_PASSPHRASE, or else prompts on the terminal (twice if `is_new`). `what` names the
 // protected object in the prompt, like "the key". Returns a command_status.
 int passphrase_ask(const char *what, bool is_new, char **ret_passphrase) WARN_UNUSED;
+// Reads one line of at most PASSPHRASE_SIZE_MAX bytes from /dev/tty without echo, leaving stdin untouched.
+// Returns false if there is no terminal or no input.
+bool passphrase_prompt(const char *question, char **ret_answer) WARN_UNUSED;
 void passphrase_wipe(char *passphrase); // Zeroes and frees the passphrase. Accepts NULL.
 
 // Encrypts `seed` with the passphrase. Returns false if there is not enough memory for Argon2id.

@@ -33,13 +33,19 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 
 int option_labels(const struct command_line *line, struct arena *arena, struct labels *ret_labels)
 {
+    return option_labels_of(line, "label", arena, ret_labels);
+}
+
+int option_labels_of(const struct command_line *line, const char *option, struct arena *arena,
+                     struct labels *ret_labels)
+{
     arena->ceiling = SIZE_MAX; // no limit is needed, because the input comes from argv
     struct job_file_node *map = job_file_map(arena);
     struct job_file_error error;
-    int status = add_options_pairs(line, "label", arena, map);
-    const struct job_file_node *pairs = job_file_find(map, "label");
+    int status = add_options_pairs(line, option, arena, map);
+    const struct job_file_node *pairs = job_file_find(map, option);
     if (pairs && !job_value_labels(&(struct job_value){arena, &error}, pairs, ret_labels))
-        return print_usage("--label: %s", error.text);
+        return print_usage("--%s: %s", option, error.text);
     return status;
 }
 

@@ -16,6 +16,9 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 // Parses every `--label K=V` into the arena. Leaves `ret_labels` unchanged if there is none.
 int option_labels(const struct command_line *line, struct arena *arena,
                   struct labels *ret_labels) WARN_UNUSED;
+// Like option_labels(), for another option.
+int option_labels_of(const struct command_line *line, const char *option, struct arena *arena,
+                     struct labels *ret_labels) WARN_UNUSED;
 
 // option_check_host() validates a host given by the user: an IP address or a name, with an optional port.
 // option_find_host() also resolves it, with `port` as the default. Error messages start with `where`, the

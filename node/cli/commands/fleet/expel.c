@@ -6,6 +6,7 @@
 
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -29,11 +30,13 @@ struct expelling {
     struct job *jobs; // owned array of the jobs that the expelled node scheduled or that are pinned to it
     size_t count, capacity;
     bool is_expelled, is_purged;
+    json_t *rotate; // owned; names of the secrets that were sealed to the node
 };
 
 static void expelling_deinit(struct expelling *expelling)
 {
     free(expelling->jobs);
+    json_decref(expelling->rotate);
 }
 
 static struct job *find_job(struct expelling *expelling, const char *name)
@@ -87,7 +90,8 @@ static void print_document(const struct expelling *expelling)
     for (size_t i = 0; i < expelling->count; i++)
         json_array_append_new(jobs, json_pack("{s:s, s:o}", "job", name_short_job(expelling->jobs[i].name),
                                               "owner", document_text_or_null(expelling->jobs[i].owner)));
-    document_print(json_pack("{s:s, s:o}", "expelled", expelling->node, "jobs", jobs));
+    document_print(
+        json_pack("{s:s, s:o, s:O}", "expelled", expelling->node, "jobs", jobs, "rotate", expelling->rotate));
 }
 
 static void print_screen(const struct expelling *expelling)
@@ -104,6 +108,10 @@ static void print_screen(const struct expelling *expelling)
         else
             print_line("%s has no node to run on now", name_short_job(job->name));
     }
+    AUTO_FREE char *secrets = secrets_join(expelling->rotate);
+    if (secrets[0])
+        print_line("rotate the secrets that %s could read, each with `katydid secret set NAME`: %s",
+                   expelling->node, secrets);
     if (pinned)
         print_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
                      "invite --replace %s`, or move a job with `katydid edit JOB`",
@@ -128,6 +136,9 @@ int commands_expel(const struct command_line *line)
     if (is_purged)
         RETURN_IF_ERROR(nodes_check_unique(&session.directory, command_line_argument(line, 0), node));
     RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, track_job, &expelling));
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    RETURN_IF_ERROR(secrets_load(&session, &secrets));
+    expelling.rotate = secrets_list_exposed(&secrets, &session.trust.log, &node->id);
     RETURN_IF_ERROR(nodes_expel(&session, node, is_purged, session_add(&session)));
     RETURN_IF_ERROR(session_put(&session));
     expelling.is_expelled = true;

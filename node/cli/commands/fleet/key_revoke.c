@@ -6,6 +6,7 @@
 #include "crdt/permission_check.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -110,6 +111,8 @@ struct revoking {
     bool adopts;
     json_t *jobs;        // names of the jobs whose current definition this key signed
     json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
+    json_t *secrets;     // names of the secrets whose current record this key signed
+    json_t *rotate;      // names of the secrets that the key could read
     struct revocation revocation;
 };
 
@@ -190,6 +193,37 @@ static int visit_job(void *context, const struct job_view *view)
     return revoking->adopts && !is_left ? adopt(revoking, view) : COMMAND_DONE;
 }
 
+// Lists the secrets that the key signed or could read. --adopt signs the former again, still encrypted.
+static int collect_secrets(struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    const struct scope *scope = permission_find_scope(&session->trust.log, &revoking->id);
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    RETURN_IF_ERROR(secrets_load(session, &secrets));
+    json_auto_t *exposed = secrets_list_exposed(&secrets, &session->trust.log, &revoking->id);
+    json_array_extend(revoking->rotate, exposed);
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&secrets.table, entry));) {
+        const struct node_id signer =
+            entry->active ? table_record_signer(entry->active) : (struct node_id){{0}};
+        if (!node_id_equal(&signer, &revoking->id))
+            continue;
+        struct secret secret = *table_job_secret(entry);
+        const struct permission_request request = permission_for_secret(&secret);
+        // A secret that reduced permissions had disabled stays disabled.
+        if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX)
+            continue;
+        json_array_append_new(revoking->secrets,
+                              document_text(secrets_name(secret.namespace_name, secret.name).text));
+        if (!revoking->adopts)
+            continue;
+        RETURN_IF_ERROR(sign_check(&session->signer, request.action, secret.namespace_name, NULL));
+        secret.version++;
+        secret.stamp = sign_stamp(&session->signer);
+        sign_secret(&session->signer, &secret, session_add(session));
+    }
+    return COMMAND_DONE;
+}
+
 // Lists the jobs signed by the key that is being revoked and, with --adopt, re-signs them with the caller's
 // key. This happens before the revocation, so that the jobs keep running throughout.
 static int collect_jobs(const struct command_line *line, struct revoking *revoking)
@@ -200,6 +234,7 @@ static int collect_jobs(const struct command_line *line, struct revoking *revoki
     if (revoking->adopts && node_id_equal(&session->signer.operator_->id, &revoking->id))
         return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
                              "another with --operator FILE");
+    RETURN_IF_ERROR(collect_secrets(revoking));
     RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit_job, revoking));
     return session_put(session);
 }
@@ -230,9 +265,10 @@ static void print_revoked(const struct command_line *line, const struct revoking
     json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O}", "name", revoking->name, "id", id.text,
-                                 "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
-                                 revoking->not_adopted, "machines", nodes));
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O}", "name", revoking->name, "id",
+                                 id.text, "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
+                                 revoking->not_adopted, "secrets", revoking->secrets, "rotate",
+                                 revoking->rotate, "machines", nodes));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
@@ -252,6 +288,11 @@ static void print_revoked(const struct command_line *line, const struct revoking
             "running   commands that this key defined or requested%s are terminated within 15 s of their "
             "node receiving the revocation; background processes and changed files remain",
             revoking->adopts ? ", and that you did not adopt," : "");
+    print_names("secrets", revoking->secrets,
+                revoking->adopts ? ": now signed by you, with the same values"
+                                 : ": set by this key, so runs that use them are denied");
+    print_names("rotate", revoking->rotate,
+                ": the key could read these secrets; change each with `katydid secret set NAME`");
     print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
@@ -283,11 +324,16 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {
-        .jobs = json_array(), .not_adopted = json_array(), .revocation.nodes = json_array()};
+    struct revoking revoking = {.jobs = json_array(),
+                                .not_adopted = json_array(),
+                                .secrets = json_array(),
+                                .rotate = json_array(),
+                                .revocation.nodes = json_array()};
     int status = revoke(line, &revoking);
     json_decref(revoking.jobs);
     json_decref(revoking.not_adopted);
+    json_decref(revoking.secrets);
+    json_decref(revoking.rotate);
     json_decref(revoking.revocation.nodes);
     free(revoking.revocation.keep);
     key_root_close(&revoking.root);

@@ -403,6 +403,8 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
     if (restoring->key.text[0])
         print_line("your key   %s/%s; root keys are never backed up", restoring->session.trust.keys,
                    KEYSTORE_OPERATOR_FILE);
+    if (restoring->inventory.secrets)
+        print_line("secrets    not sealed to this node yet; once the agent runs: katydid secret sync");
     print_missing(missing);
     if (advice)
         print_line("next       %s", advice);

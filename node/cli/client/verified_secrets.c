@@ -1,0 +1,112 @@
+#include "node/cli/client/verified_secrets.h"
+
+#include <stdlib.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/output/print.h"
+
+enum { JOINED_COUNT_MAX = 20 };
+
+static int load_records(struct session *session, struct table *table)
+{
+    struct control_reply reply;
+    struct record_id id;
+    int refusal = 0;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_SECRETS});
+    while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
+        const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
+        refusal = outcome > TABLE_SUPERSEDED ? outcome : refusal;
+    }
+    RETURN_IF_ERROR(client_end(&session->client));
+    if (refusal)
+        return print_failure("the agent sent an invalid secret record (%s); if this repeats, do not trust it",
+                             table_outcome_text(refusal));
+    return COMMAND_DONE;
+}
+
+static int load_left(struct client *client, struct verified_secrets *secrets)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (reply.is.member.state == CONTROL_LEFT)
+            *APPEND(secrets->left, secrets->left_count, secrets->left_capacity) = reply.is.member.node;
+    return client_end(client);
+}
+
+int secrets_load(struct session *session, struct verified_secrets *secrets)
+{
+    if (secrets->is_loaded)
+        return COMMAND_DONE;
+    secrets_deinit(secrets);
+    table_init(&secrets->table);
+    if (!session->directory.nodes.count)
+        RETURN_IF_ERROR(nodes_load(session));
+    directory_resolve_names(&session->directory);
+    RETURN_IF_ERROR(load_records(session, &secrets->table));
+    RETURN_IF_ERROR(load_left(&session->client, secrets));
+    secrets->is_loaded = true;
+    return COMMAND_DONE;
+}
+
+void secrets_deinit(struct verified_secrets *secrets)
+{
+    table_deinit(&secrets->table);
+    free(secrets->left);
+    *secrets = (struct verified_secrets){0};
+}
+
+const struct directory_node *secrets_next_node(const struct session *session,
+                                               const struct verified_secrets *secrets,
+                                               const struct directory_node *last)
+{
+    while ((last = directory_next(&session->directory, last)))
+        if (!last->is_revoked && !node_id_is_among(&last->id, secrets->left, secrets->left_count))
+            break;
+    return last;
+}
+
+struct secret_name secrets_name(const char *namespace_name, const char *name)
+{
+    char full[NAME_JOB_SIZE];
+    struct secret_name shown;
+    name_join_job(namespace_name, name, full);
+    snprintf(shown.text, sizeof shown.text, "%s", name_short_job(full));
+    return shown;
+}
+
+static bool could_define(const struct authority_log_operator *operator_, const char *namespace_name)
+{
+    for (size_t i = 0; operator_ && i < operator_->grant_count; i++)
+        if (scope_has_action(&operator_->grants[i].scope, SCOPE_DEFINE) &&
+            scope_has_namespace(&operator_->grants[i].scope, namespace_name))
+            return true;
+    return false;
+}
+
+json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struct authority_log *log,
+                             const struct node_id *id)
+{
+    json_t *names = json_array();
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&secrets->table, entry));) {
+        const struct secret *secret = table_job_secret(entry);
+        if (secret && (secret_find_recipient(secret, id) ||
+                       could_define(authority_log_find_operator(log, id), secret->namespace_name)))
+            json_array_append_new(names,
+                                  json_string(secrets_name(secret->namespace_name, secret->name).text));
+    }
+    return names;
+}
+
+char *secrets_join(const json_t *names)
+{
+    const size_t count = json_array_size(names);
+    struct buffer text = {0};
+    for (size_t i = 0; i < MIN_OF(count, (size_t)JOINED_COUNT_MAX); i++)
+        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
+    if (count > JOINED_COUNT_MAX)
+        buffer_add_format(&text, " and %zu more", count - JOINED_COUNT_MAX);
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
+}

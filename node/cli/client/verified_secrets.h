@@ -1,0 +1,38 @@
+// verified_secrets.h - loads the fleet's secret records from the agent and verifies them.
+//
+// Functions that return int return a command_status and print errors to stderr.
+#ifndef NODE_CLI_CLIENT_VERIFIED_SECRETS_H
+#define NODE_CLI_CLIENT_VERIFIED_SECRETS_H
+
+#include "crdt/secret_reach.h"
+#include "node/cli/client/session.h"
+
+struct verified_secrets { // starts zeroed
+    struct table table;   // holds only secrets
+    // Owned; the nodes that have left, on the agent's word. They only ever shorten a list of recipients.
+    struct node_id *left;
+    size_t left_count, left_capacity;
+    bool is_loaded;
+};
+
+struct secret_name { // "namespace/name", or "name" in the namespace `main`
+    char text[NAME_JOB_SIZE];
+};
+
+// Loads the secrets, and the nodes into session->directory. Does nothing if they are already loaded.
+int secrets_load(struct session *session, struct verified_secrets *secrets) WARN_UNUSED;
+void secrets_deinit(struct verified_secrets *secrets);
+
+// Iterates over the verified nodes that were not expelled and have not left. Pass NULL to get the first.
+const struct directory_node *secrets_next_node(const struct session *session,
+                                               const struct verified_secrets *secrets,
+                                               const struct directory_node *last);
+struct secret_name secrets_name(const char *namespace_name, const char *name);
+// Returns a new JSON array with the names of the secrets whose value a node or an operator may know: those
+// sealed to it, and those of the namespaces in which the operator was ever allowed to define jobs.
+json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struct authority_log *log,
+                             const struct node_id *id);
+// Returns the strings of a JSON array separated by commas, with at most 20 spelled out. The caller frees it.
+char *secrets_join(const json_t *names);
+
+#endif

@@ -1,0 +1,246 @@
+// secret.c - the `secret` command: dispatches to its subcommands, and implements `list` and `rm`.
+#include "node/cli/commands/secrets/secret.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
+#include "node/os/clock.h"
+#include "proto/base/typo_suggestion.h"
+
+// Adds the job to `context`, a JSON object with an array of job names for each secret in use.
+static int add_user(void *context, const struct job_view *view)
+{
+    const struct definition *job = &view->signed_.definition;
+    json_auto_t *job_name = document_text(name_short_job(view->job));
+    for (size_t i = 0; i < job->secret_count; i++) {
+        const struct secret_name name = secrets_name(job->namespace_name, job->secrets[i].name);
+        if (!json_object_get(context, name.text))
+            json_object_set_new(context, name.text, json_array());
+        json_t *jobs = json_object_get(context, name.text);
+        if (json_array_get(jobs, json_array_size(jobs) - 1) != job_name)
+            json_array_append(jobs, job_name);
+    }
+    return COMMAND_DONE;
+}
+
+static json_t *users_of(json_t *users, const char *name)
+{
+    json_t *jobs = json_object_get(users, name);
+    return jobs ? json_incref(jobs) : json_array();
+}
+
+// ---- secret list ----
+
+static const char *find_problem(const struct session *session, const struct table_job *entry)
+{
+    const struct node_id signer = table_record_signer(entry->active);
+    if (!table_job_is_runnable(entry))
+        return permission_text(table_job_permission(entry));
+    if (permission_has_expired(&session->trust.log, &signer, clock_wall_ms()))
+        return permission_text(PERMISSION_EXPIRED);
+    return entry->conflict_count ? "it was changed twice at the same time, and one change was lost" : NULL;
+}
+
+static json_t *describe(const struct secret_command *command, struct table_job *entry, json_t *users)
+{
+    const struct session *session = &command->session;
+    const struct secret *secret = table_job_secret(entry);
+    const struct secret_name name = secrets_name(secret->namespace_name, secret->name);
+    const struct node_id signer = table_record_signer(entry->active);
+    AUTO_FREE char *options = secret_nodes_describe(&secret->selection);
+    json_t *nodes = json_array(), *missing = json_array();
+    for (const struct directory_node *node = NULL;
+         (node = secrets_next_node(session, &command->secrets, node));)
+        if (secret_find_recipient(secret, &node->id))
+            json_array_append_new(nodes, document_text(node->name));
+        else if (secret_selects(&secret->selection, node))
+            json_array_append_new(missing, document_text(node->name));
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "name", name.text, "version",
+                     document_number(secret->version), "changed", document_time(stamp_wall_ms(secret->stamp)),
+                     "signer", document_text(authority_log_find_operator(&session->trust.log, &signer)->name),
+                     "selection", document_text(options), "nodes", nodes, "missing", missing, "jobs",
+                     users_of(users, name.text), "problem",
+                     document_text_or_null(find_problem(session, entry)));
+}
+
+static const char *text_of(const json_t *item, const char *key)
+{
+    return json_string_value(json_object_get(item, key));
+}
+
+static void add_row(struct grid *grid, const json_t *item, int64_t changed_ms)
+{
+    AUTO_FREE char *nodes = secrets_join(json_object_get(item, "nodes"));
+    AUTO_FREE char *jobs = secrets_join(json_object_get(item, "jobs"));
+    grid_add(grid, text_of(item, "name"));
+    grid_add(grid, print_relative(changed_ms, clock_wall_ms()).text);
+    grid_add(grid, text_of(item, "signer"));
+    grid_add(grid, text_of(item, "selection"));
+    grid_add(grid, nodes[0] ? nodes : "-");
+    grid_add(grid, jobs[0] ? jobs : "-");
+}
+
+static void notice_problems(const json_t *item)
+{
+    const char *name = text_of(item, "name"), *problem = text_of(item, "problem");
+    AUTO_FREE char *missing = secrets_join(json_object_get(item, "missing"));
+    if (problem)
+        print_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
+    else if (missing[0])
+        print_notice("%s is not sealed to %s yet; run `katydid secret sync %s`", name, missing, name);
+}
+
+static int list(struct secret_command *command)
+{
+    static const char *const HEADINGS[] = {"SECRET", "CHANGED", "?BY", "?SELECTION", "~NODES", "JOBS"};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    json_auto_t *users = json_object();
+    json_auto_t *items = json_array();
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    RETURN_IF_ERROR(job_view_each(&command->session.client, &command->session.trust, add_user, users));
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));) {
+        if (!entry->active)
+            continue;
+        json_t *item = describe(command, entry, users);
+        add_row(&grid, item, stamp_wall_ms(entry->active->stamp));
+        json_array_append_new(items, item);
+    }
+    if (command_line_has(command->line, "json")) {
+        document_print(json_pack("{s:O}", "items", items));
+        return COMMAND_DONE;
+    }
+    if (json_array_size(items))
+        grid_print(&grid, stdout);
+    else
+        print_line("no secrets; add one with `katydid secret set NAME`");
+    for (size_t i = 0; i < json_array_size(items); i++)
+        notice_problems(json_array_get(items, i));
+    return COMMAND_DONE;
+}
+
+// ---- secret rm ----
+
+static int remove_secret(struct secret_command *command)
+{
+    struct session *session = &command->session;
+    const char *name = command->shown.text;
+    json_auto_t *users = json_object();
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, add_user, users));
+    json_auto_t *jobs = users_of(users, name);
+    AUTO_FREE char *job_names = secrets_join(jobs);
+    if (job_names[0] && !command_line_has(command->line, "yes"))
+        return print_failure(
+            "secret %s is used by %s, whose runs would be denied; add --yes to delete it anyway", name,
+            job_names);
+    struct removal removal = {.incarnation = command->entry->incarnation + 1,
+                              .stamp = sign_stamp(&session->signer),
+                              .is_secret = true};
+    memcpy(removal.namespace_name, command->namespace_name, NAME_SIZE);
+    memcpy(removal.name, command->name, NAME_SIZE);
+    sign_removal(&session->signer, &removal, session_add(session));
+    RETURN_IF_ERROR(session_put(session));
+    if (command_line_has(command->line, "json"))
+        document_print(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs));
+    else
+        print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "",
+                   job_names);
+    return COMMAND_DONE;
+}
+
+// ---- the command ----
+
+static const struct subcommand {
+    const char *name, *usage;
+    int (*run)(struct secret_command *command);
+    size_t name_count_min, name_count_max;
+    const char *options; // comma-separated
+} SUBCOMMANDS[] = {
+    {"set", "set NAME", secret_set, 1, 1, "node,where,all,workers,from-file,yes"},
+    {"list", "list", list, 0, 0, ""},
+    {"rm", "rm NAME", remove_secret, 1, 1, "yes"},
+    {"sync", "sync [NAME]", secret_sync, 0, 1, "node,where,all,workers,yes"},
+};
+
+// Checks the arguments without repeating them in errors, because one of them may be a value.
+static int read_arguments(const struct subcommand *subcommand, struct secret_command *command)
+{
+    const struct command_line *line = command->line;
+    const char *name = command_line_argument(line, 1);
+    const size_t count = line->argument_count - 1;
+    if (subcommand->run == secret_set && (count > 1 || (name && strchr(name, '='))))
+        return print_usage("a value is never an argument, where other users and the shell's history see it; "
+                           "run `katydid secret set NAME` and type or pipe it, or use --from-file FILE");
+    if (count < subcommand->name_count_min || count > subcommand->name_count_max)
+        return print_usage("%s; usage: katydid secret %s", count ? "too many arguments" : "missing argument",
+                           subcommand->usage);
+    for (size_t i = 0; i < line->command->option_count; i++) {
+        const char *option = line->command->options[i].name;
+        if (command_line_has(line, option) && !name_is_listed(option, subcommand->options))
+            return print_usage("`secret %s` has no option --%s; see `katydid help secret`", subcommand->name,
+                               option);
+    }
+    if (!name && secret_nodes_has_options(line))
+        return print_usage(
+            "nodes are chosen for one secret at a time; usage: katydid secret sync NAME --node NODE");
+    if (name && !name_split_job(name, command->namespace_name, command->name))
+        return print_usage(
+            "invalid secret name; use NAME or NAMESPACE/NAME, made of up to %d letters, digits, "
+            "`.`, `_` and `-`",
+            LIMIT_NAME_SIZE_MAX);
+    command->shown = secrets_name(command->namespace_name, command->name);
+    return COMMAND_DONE;
+}
+
+static int fail_unknown(const struct secret_command *command)
+{
+    struct typo typo = {.typed = command->shown.text};
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));) {
+        const struct table_job_key key = table_job_get_key(entry);
+        if (entry->active)
+            typo_offer(&typo, secrets_name(key.namespace_name, key.name).text);
+    }
+    return print_status(COMMAND_NOT_FOUND, "there is no secret named %s; %s", command->shown.text,
+                        typo_hint(&typo, "`katydid secret list` shows all secrets").text);
+}
+
+static int run(const struct subcommand *subcommand, struct secret_command *command)
+{
+    struct session *session = &command->session;
+    RETURN_IF_ERROR(read_arguments(subcommand, command));
+    const char *namespace_name = command->name[0] ? command->namespace_name : NULL;
+    // Keeps values out of core dumps, and away from debuggers of the same user.
+    if (prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0)
+        return print_failure("cannot disable core dumps: %s", strerror(errno));
+    if (subcommand->run == list) {
+        RETURN_IF_ERROR(session_open(command->line, session));
+    } else {
+        RETURN_IF_ERROR(session_open_signing(command->line, session));
+        RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, namespace_name, NULL));
+    }
+    RETURN_IF_ERROR(secrets_load(session, &command->secrets));
+    if (namespace_name)
+        command->entry = table_find_secret(&command->secrets.table, namespace_name, command->name);
+    if (namespace_name && subcommand->run != secret_set && !(command->entry && command->entry->active))
+        return fail_unknown(command);
+    return subcommand->run(command);
+}
+
+int commands_secret(const struct command_line *line)
+{
+    for (size_t i = 0; i < COUNT_OF(SUBCOMMANDS); i++) {
+        if (strcmp(command_line_argument(line, 0), SUBCOMMANDS[i].name) != 0)
+            continue;
+        struct secret_command command = {.line = line};
+        const int status = run(&SUBCOMMANDS[i], &command);
+        secrets_deinit(&command.secrets);
+        session_close(&command.session);
+        return status;
+    }
+    return print_usage("unknown subcommand; expected secret set, list, rm or sync");
+}

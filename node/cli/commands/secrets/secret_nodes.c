@@ -1,0 +1,122 @@
+// secret_nodes.c - chooses the nodes that a secret is sealed to. Names, labels, roles and runner keys come
+// from node records that this process has verified.
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/commands/secrets/secret.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/print.h"
+#include "proto/base/typo_suggestion.h"
+
+static const struct directory_node *next_node(const struct secret_command *command,
+                                              const struct directory_node *last)
+{
+    return secrets_next_node(&command->session, &command->secrets, last);
+}
+
+bool secret_nodes_has_options(const struct command_line *line)
+{
+    return command_line_has(line, "node") || command_line_has(line, "where") ||
+           command_line_has(line, "all") || command_line_has(line, "workers");
+}
+
+static int check_name(const struct secret_command *command, const char *name)
+{
+    struct typo typo = {.typed = name};
+    bool is_contested = false;
+    for (const struct directory_node *node = NULL; (node = next_node(command, node));) {
+        if (strcmp(node->name, name) == 0 && !node->has_lost_name)
+            return COMMAND_DONE;
+        is_contested |= strcmp(node->name, name) == 0;
+        typo_offer(&typo, node->name);
+    }
+    if (is_contested)
+        return print_failure("several nodes are called %s, and none holds the name; see `katydid members "
+                             "--all`, and remove the wrong one with `katydid expel ID`",
+                             name);
+    return print_status(COMMAND_NOT_FOUND, "there is no node named %s; %s", name,
+                        typo_hint(&typo, "`katydid members` lists all nodes").text);
+}
+
+int secret_nodes_parse(const struct secret_command *command, struct arena *arena,
+                       struct secret_selection *ret_selection)
+{
+    const struct command_line *line = command->line;
+    struct secret_selection selection = {.has_workers = command_line_has(line, "workers")};
+    if (command_line_has(line, "node") + command_line_has(line, "where") + command_line_has(line, "all") > 1)
+        return print_usage("--node, --where and --all cannot be combined; choose one");
+    RETURN_IF_ERROR(option_labels_of(line, "where", arena, &selection.where));
+    const char **names = arena_alloc(arena, SECRET_NODE_NAME_COUNT_MAX, sizeof *names);
+    for (const char *name; (name = command_line_find_nth(line, "node", selection.node_count));) {
+        if (selection.node_count == SECRET_NODE_NAME_COUNT_MAX)
+            return print_usage("--node can be given at most %d times; label the nodes and use --where K=V",
+                               SECRET_NODE_NAME_COUNT_MAX);
+        RETURN_IF_ERROR(check_name(command, name));
+        names[selection.node_count++] = name;
+        selection.has_workers = false; // a named worker needs no permission
+    }
+    selection.nodes = names;
+    *ret_selection = selection;
+    return COMMAND_DONE;
+}
+
+char *secret_nodes_describe(const struct secret_selection *selection)
+{
+    struct buffer text = {0};
+    for (size_t i = 0; i < selection->node_count; i++)
+        buffer_add_format(&text, "%s--node %s", i ? " " : "", selection->nodes[i]);
+    for (size_t i = 0; i < selection->where.count; i++)
+        buffer_add_format(&text, "%s--where %s=%s", i ? " " : "", selection->where.items[i].key,
+                          selection->where.items[i].value);
+    buffer_add_format(&text, "%s%s", text.size ? "" : "--all", selection->has_workers ? " --workers" : "");
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
+}
+
+static const char *find_doubt(const struct secret_command *command, const struct directory_node *node)
+{
+    for (const struct directory_node *other = NULL; (other = next_node(command, other));)
+        if (other != node && strcmp(other->name, node->name) == 0)
+            return "another node has the same name";
+    return node->has_weak_name ? "a restricted key invited it" : NULL;
+}
+
+// Returns false for a low-order point, which a joining node may present to make every sealing fail.
+static bool has_usable_key(const struct directory_node *node)
+{
+    uint8_t shared[DH_SIZE];
+    return dh_agree(&(struct dh_secret){{1}}, &node->runner_key, shared);
+}
+
+int secret_nodes_find(const struct secret_command *command, const struct secret *secret,
+                      const struct secret *before, struct secret_nodes *ret_nodes)
+{
+    const struct secret_name name = secrets_name(secret->namespace_name, secret->name);
+    AUTO_FREE char *options = secret_nodes_describe(&secret->selection);
+    struct secret_selection with_workers = secret->selection;
+    bool has_skipped_worker = false;
+    with_workers.has_workers = true;
+    ret_nodes->count = 0;
+    for (const struct directory_node *node = NULL; (node = next_node(command, node));) {
+        if (!secret_selects(&secret->selection, node))
+            has_skipped_worker |= secret_selects(&with_workers, node);
+        else if (!has_usable_key(node))
+            print_notice("%s is left out: its runner key is unusable; replace it with `katydid invite "
+                         "--replace %s`",
+                         node->name, node->name);
+        else if (ret_nodes->count == SECRET_NODE_COUNT_MAX)
+            return print_failure("secret %s: %s selects more than %d nodes; use one secret per group of "
+                                 "nodes, each with its own --where K=V",
+                                 name.text, options, SECRET_NODE_COUNT_MAX);
+        else
+            ret_nodes->items[ret_nodes->count++] =
+                (struct secret_node){.node = node,
+                                     .is_new = !before || !secret_find_recipient(before, &node->id),
+                                     .doubt = find_doubt(command, node)};
+    }
+    if (!ret_nodes->count)
+        return print_failure("secret %s: %s selects no node; %s", name.text, options,
+                             has_skipped_worker ? "only workers match, so add --workers"
+                                                : "see `katydid members`, and choose with --node or --where");
+    return COMMAND_DONE;
+}

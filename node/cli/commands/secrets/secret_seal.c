@@ -1,0 +1,302 @@
+// secret_seal.c - `secret set` and `secret sync`, which seal a new or the present value to the selected
+// nodes.
+//
+// A node is added without confirmation only if this command line selects it and nothing casts doubt on its
+// name. Otherwise any machine with an invite token would receive secrets at the next routine change.
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/commands/secrets/secret.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+struct draft { // the next version of one secret
+    struct arena arena;
+    struct secret secret;
+    struct secret_name name;
+    struct secret_nodes nodes;
+    struct secret_value value;
+};
+
+static void draft_deinit(struct draft *draft)
+{
+    secret_value_wipe(&draft->value);
+    arena_deinit(&draft->arena);
+}
+
+// Starts the version that follows `entry`, which is NULL if the name was never used.
+static void draft_init(struct draft *draft, const char *namespace_name, const char *name,
+                       const struct table_job *entry)
+{
+    const uint64_t incarnation = entry ? entry->incarnation : 0;
+    draft->secret = (struct secret){.incarnation = incarnation | 1,
+                                    .version = entry && entry->active ? entry->active->version + 1 : 1};
+    snprintf(draft->secret.namespace_name, NAME_SIZE, "%s", namespace_name);
+    snprintf(draft->secret.name, NAME_SIZE, "%s", name);
+    draft->name = secrets_name(namespace_name, name);
+}
+
+// Derives the operator's X25519 key from the signing key.
+static struct dh_secret operator_key(const struct signer *signer)
+{
+    struct dh_secret key;
+    crypto_sign_ed25519_sk_to_curve25519(key.b, signer->key.secret.b);
+    return key;
+}
+
+static void wipe_key(struct dh_secret *key)
+{
+    sodium_memzero(key, sizeof *key);
+}
+
+static int draft_sign(struct draft *draft, struct session *session)
+{
+    struct signer *signer = &session->signer;
+    CLEANUP(wipe_key) struct dh_secret own = operator_key(signer);
+    AUTO_FREE struct secret_reader *readers = base_alloc(draft->nodes.count + 1, sizeof *readers);
+    struct secret_sealing sealing = {
+        .fleet = &session->trust.log.fleet, .readers = readers, .reader_count = draft->nodes.count + 1};
+    if (draft->secret.version > INT64_MAX || draft->secret.incarnation > INT64_MAX)
+        return print_failure("secret %s has used up its version numbers; choose another name",
+                             draft->name.text);
+    for (size_t i = 0; i < draft->nodes.count; i++)
+        readers[i] =
+            (struct secret_reader){draft->nodes.items[i].node->id, draft->nodes.items[i].node->runner_key};
+    readers[draft->nodes.count] = (struct secret_reader){signer->operator_->id, dh_public_of(&own)};
+    clock_entropy(sealing.content_key, sizeof sealing.content_key);
+    clock_entropy(sealing.ephemeral_key.b, sizeof sealing.ephemeral_key.b);
+    bool is_sealed = secret_seal(&draft->secret, &draft->value, &sealing, &draft->arena);
+    sodium_memzero(&sealing, sizeof sealing);
+    assert(is_sealed); // secret_nodes_find() has left out unusable keys
+    draft->secret.stamp = sign_stamp(signer);
+    sign_secret(signer, &draft->secret, session_add(session));
+    return COMMAND_DONE;
+}
+
+static json_t *list_nodes(const struct secret_nodes *nodes, bool only_new)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < nodes->count; i++)
+        if (!only_new || nodes->items[i].is_new)
+            json_array_append_new(names, document_text(nodes->items[i].node->name));
+    return names;
+}
+
+static void notice_new_node(const struct draft *draft, const struct secret_node *item)
+{
+    print_notice("%s: new %s %s (%s)%s%s", draft->name.text, item->node->is_worker ? "worker" : "node",
+                 item->node->name, print_hex(&item->node->id, 4).text, item->doubt ? "; warning: " : "",
+                 item->doubt ? item->doubt : "");
+}
+
+// Returns true with --yes, or if the user agrees at the terminal.
+static bool confirm(const struct command_line *line)
+{
+    char answer[16] = "";
+    if (command_line_has(line, "yes"))
+        return true;
+    if (!isatty(STDIN_FILENO))
+        return false;
+    fputs("let these nodes read the value? [y/N] ", stderr);
+    return read(STDIN_FILENO, answer, sizeof answer - 1) > 0 &&
+           (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
+}
+
+// ---- secret set ----
+
+// Returns true if a new value may go to the nodes that the present version has: its author is the user or an
+// operator without restrictions. An adopted secret was written by someone else.
+static bool is_choice_trusted(const struct session *session, struct table_job *entry)
+{
+    const struct node_id author = table_record_signer(entry->active);
+    return table_job_is_runnable(entry) && secret_find_recipient(table_job_secret(entry), &author) &&
+           (node_id_equal(&author, &session->signer.operator_->id) ||
+            scope_is_unrestricted(permission_find_scope(&session->trust.log, &author)));
+}
+
+// Asks about the new nodes that need confirmation, and otherwise moves their names to `left_out`.
+static void confirm_or_leave_out(const struct command_line *line, struct draft *draft, bool is_inherited,
+                                 json_t *left_out)
+{
+    struct secret_nodes *nodes = &draft->nodes;
+    bool needs_answer[SECRET_NODE_COUNT_MAX] = {0}, has_question = false;
+    size_t kept = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        needs_answer[i] = nodes->items[i].is_new && (is_inherited || nodes->items[i].doubt);
+        if (needs_answer[i])
+            notice_new_node(draft, &nodes->items[i]);
+        has_question |= needs_answer[i];
+    }
+    if (!has_question || confirm(line))
+        return;
+    for (size_t i = 0; i < nodes->count; i++) {
+        if (needs_answer[i])
+            json_array_append_new(left_out, document_text(nodes->items[i].node->name));
+        else
+            nodes->items[kept++] = nodes->items[i];
+    }
+    nodes->count = kept;
+}
+
+static int choose_nodes(const struct secret_command *command, struct draft *draft, json_t *left_out)
+{
+    const struct secret *present = command->entry ? table_job_secret(command->entry) : NULL;
+    const struct secret *trusted =
+        present && is_choice_trusted(&command->session, command->entry) ? present : NULL;
+    const bool is_inherited = present && !secret_nodes_has_options(command->line);
+    if (is_inherited && !trusted) {
+        AUTO_FREE char *options = secret_nodes_describe(&present->selection);
+        return print_failure("a restricted or revoked key chose the nodes of secret %s (%s); choose them "
+                             "yourself with --node, --where or --all",
+                             draft->name.text, options);
+    }
+    if (is_inherited)
+        draft->secret.selection = present->selection;
+    else
+        RETURN_IF_ERROR(secret_nodes_parse(command, &draft->arena, &draft->secret.selection));
+    RETURN_IF_ERROR(secret_nodes_find(command, &draft->secret, trusted, &draft->nodes));
+    confirm_or_leave_out(command->line, draft, is_inherited, left_out);
+    if (!draft->nodes.count)
+        return print_failure("secret %s was not set: check the nodes above, then add --yes",
+                             draft->name.text);
+    return COMMAND_DONE;
+}
+
+int secret_set(struct secret_command *command)
+{
+    CLEANUP(draft_deinit) struct draft draft = {0};
+    json_auto_t *left_out = json_array();
+    draft_init(&draft, command->namespace_name, command->name, command->entry);
+    RETURN_IF_ERROR(choose_nodes(command, &draft, left_out));
+    RETURN_IF_ERROR(secret_input_read(command, &draft.value));
+    RETURN_IF_ERROR(draft_sign(&draft, &command->session));
+    RETURN_IF_ERROR(session_put(&command->session));
+
+    json_auto_t *nodes = list_nodes(&draft.nodes, false);
+    AUTO_FREE char *sealed = secrets_join(nodes);
+    AUTO_FREE char *omitted = secrets_join(left_out);
+    if (command_line_has(command->line, "json"))
+        document_print(json_pack("{s:s, s:o, s:O, s:O}", "name", draft.name.text, "version",
+                                 document_number(draft.secret.version), "nodes", nodes, "left_out",
+                                 left_out));
+    else
+        print_line("secret %s is %s, and sealed to %s", draft.name.text,
+                   draft.secret.version > 1 ? "changed" : "set", sealed);
+    if (omitted[0])
+        print_notice("not sealed to %s; to add new nodes, run `katydid secret sync %s`", omitted,
+                     draft.name.text);
+    return COMMAND_DONE;
+}
+
+// ---- secret sync ----
+
+struct syncing {
+    struct secret_command *command;
+    json_t *changes; // owned; one object for each signed record
+    bool has_new_nodes;
+};
+
+// Lists the nodes that `present` is sealed to and `draft` is not.
+static json_t *list_removed(const struct session *session, const struct secret *present,
+                            const struct draft *draft)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < present->recipient_count; i++) {
+        const struct directory_node *node = directory_find(&session->directory, &present->recipients[i].id);
+        bool stays = false;
+        for (size_t k = 0; k < draft->nodes.count; k++)
+            stays |= draft->nodes.items[k].node == node;
+        if (node && !stays)
+            json_array_append_new(names, document_text(node->name));
+    }
+    return names;
+}
+
+static int open_value(const struct session *session, const struct table_job *entry,
+                      const struct secret *present, struct draft *draft)
+{
+    const struct signer *signer = &session->signer;
+    CLEANUP(wipe_key) struct dh_secret key = operator_key(signer);
+    if (table_job_is_runnable(entry) &&
+        secret_open(present, &session->trust.log.fleet, &signer->operator_->id, &key, &draft->value))
+        return COMMAND_DONE;
+    return print_failure(
+        "secret %s can be synced only with the key that set it; use that key with --operator "
+        "FILE, or enter the value again with `katydid secret set %s`",
+        draft->name.text, draft->name.text);
+}
+
+// Signs a new version of the secret if its nodes have changed.
+static int sync_one(struct syncing *syncing, struct table_job *entry)
+{
+    struct secret_command *command = syncing->command;
+    const struct secret *present = table_job_secret(entry);
+    const bool has_options = secret_nodes_has_options(command->line);
+    CLEANUP(draft_deinit) struct draft draft = {0};
+    draft_init(&draft, present->namespace_name, present->name, entry);
+    draft.secret.selection = present->selection;
+    if (has_options)
+        RETURN_IF_ERROR(secret_nodes_parse(command, &draft.arena, &draft.secret.selection));
+    RETURN_IF_ERROR(secret_nodes_find(command, &draft.secret, present, &draft.nodes));
+    json_auto_t *added = list_nodes(&draft.nodes, true);
+    json_auto_t *removed = list_removed(&command->session, present, &draft);
+    if (!has_options && !json_array_size(added) && !json_array_size(removed))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(open_value(&command->session, entry, present, &draft));
+    RETURN_IF_ERROR(draft_sign(&draft, &command->session));
+    for (size_t i = 0; i < draft.nodes.count; i++)
+        if (draft.nodes.items[i].is_new)
+            notice_new_node(&draft, &draft.nodes.items[i]);
+    syncing->has_new_nodes |= json_array_size(added) > 0;
+    json_array_append_new(syncing->changes, json_pack("{s:s, s:O, s:O}", "name", draft.name.text, "added",
+                                                      added, "removed", removed));
+    return COMMAND_DONE;
+}
+
+static void print_change(const json_t *change)
+{
+    const char *name = json_string_value(json_object_get(change, "name"));
+    AUTO_FREE char *added = secrets_join(json_object_get(change, "added"));
+    AUTO_FREE char *removed = secrets_join(json_object_get(change, "removed"));
+    if (added[0])
+        print_line("%s: added %s", name, added);
+    if (removed[0])
+        print_line("%s: removed %s, which may still know the value; change it with `katydid secret set %s`",
+                   name, removed, name);
+    if (!added[0] && !removed[0])
+        print_line("%s: the new selection matches the same nodes", name);
+}
+
+int secret_sync(struct secret_command *command)
+{
+    const struct table *table = &command->secrets.table;
+    const struct scope *scope =
+        permission_find_scope(&command->session.trust.log, &command->session.signer.operator_->id);
+    json_auto_t *changes = json_array();
+    struct syncing syncing = {.command = command, .changes = changes};
+    int status = COMMAND_DONE;
+    // A secret that cannot be synced does not hold up the others.
+    for (struct table_job *entry = NULL; (entry = table_next_secret(table, entry));) {
+        const bool is_meant = command->entry
+                                  ? entry == command->entry
+                                  : scope_has_namespace(scope, table_job_get_key(entry).namespace_name);
+        const int outcome = is_meant && entry->active ? sync_one(&syncing, entry) : COMMAND_DONE;
+        status = outcome != COMMAND_DONE ? outcome : status;
+    }
+    if (syncing.has_new_nodes && !confirm(command->line))
+        return print_failure("nothing was changed: check the nodes above, then add --yes");
+    RETURN_IF_ERROR(session_put(&command->session));
+    if (status != COMMAND_DONE && !json_array_size(changes))
+        return status;
+    if (command_line_has(command->line, "json"))
+        document_print(json_pack("{s:O}", "items", changes));
+    else if (!json_array_size(changes))
+        print_line("nothing to sync: every selected node has its secrets");
+    else
+        for (size_t i = 0; i < json_array_size(changes); i++)
+            print_change(json_array_get(changes, i));
+    return status;
+}
