@@ -54,6 +54,8 @@ static const struct command_option DESTINATIONS[] = {
      .help = "run a program with the title as its argument and the text on standard input; it also gets "
              "KATYDID_NEWS_KIND and KATYDID_NEWS_SUBJECT"},
     {"file:/PATH", .help = "read the destination from this file on the sending node, to keep it secret"},
+    {"secret:NAME",
+     .help = "use the URL stored with `katydid secret set notify/NAME`; also after slack: and heartbeat:"},
     {0},
 };
 

@@ -18,6 +18,16 @@
     ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
     ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
+    ROW(SECRET_UNKNOWN, OTHER, "there is no secret {secret}; store it with `katydid secret set {name}`") \
+    ROW(SECRET_NOT_SEALED, OTHER, \
+        "secret {secret} is not sealed to {node}; run `katydid secret sync`, or `katydid secret set` to select other nodes") \
+    ROW(SECRET_SIGNER_DENIED, OTHER, \
+        "the key that set secret {secret} is no longer authorized; set a new value with `katydid secret set {name}`") \
+    ROW(SECRET_UNREADABLE, OTHER, \
+        "cannot decrypt secret {secret} with this node's runner/key; restore that file, or run `katydid secret set {name}`") \
+    ROW(SECRET_OVERRIDDEN, OTHER, "{variable} holds a secret, so --env cannot set it; run the job without it") \
+    ROW(SECRET_HAS_ZERO_BYTE, OTHER, \
+        "secret {secret} contains a zero byte, which no variable can hold; pass it with --secret-file") \
     ROW(INPUT_MISSING, OTHER, "input {variable}: {job:job} wrote no value for {key} to $KATYDID_OUTPUT") \
     ROW(INPUT_WITHOUT_UPSTREAM, OTHER, \
         "input {variable}: this run was not started by {job:job}; give a value with --env") \
@@ -170,6 +180,16 @@
     ROW(CGROUP_ERROR, OTHER, "cgroup: {error}: {path}") \
     ROW(CPUS_UNAVAILABLE, OTHER, "cpus: none of the CPUs {cpus} is available on this machine") \
     ROW(USER_ERROR, OTHER, "user: {error}: {user}") \
+    ROW(ENV_FILE_ERROR, OTHER, "env file {path}: {error}; user {user} must be able to read it on this node") \
+    ROW(ENV_FILE_HANGS, OTHER, "timed out reading the env file {path}") \
+    ROW(ENV_FILE_NOT_REGULAR, OTHER, "env file {path}: not a regular file") \
+    ROW(ENV_FILE_TOO_LARGE, OTHER, "env file {path}: larger than {limit:number} bytes") \
+    ROW(ENV_FILE_TOO_MANY, OTHER, "env file {path}: more than {limit:number} variables") \
+    ROW(ENV_FILE_MALFORMED, OTHER, "env file {path}: line {line:number} is not NAME=value, or lacks a closing quote") \
+    ROW(ENV_FILE_RESERVED, OTHER, "env file {path}: line {line:number} sets a KATYDID_ variable, which is reserved") \
+    ROW(ENV_FILE_DENIED, OTHER, \
+        "env file {path}: the variable in line {line:number} needs an `allow env` line in the policy {policy}") \
+    ROW(SECRET_FILE_ERROR, OTHER, "cannot create the file for a secret: {error}") \
     ROW(STDIN_ERROR, OTHER, "stdin: {error}") \
     ROW(START_ERROR, OTHER, "start: {error}") \
     ROW(STOPPED_BEFORE_START, OTHER, "stopped before the command started") \

@@ -11,6 +11,7 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/output/arena_text.h"
+#include "node/cli/output/password_hint.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/name_validation.h"
@@ -230,6 +231,9 @@ bool import_result_name(struct import_result *imported, const char *hint, const 
 
 void import_result_append(struct import_result *imported, const struct definition *definition)
 {
+    char hint[PASSWORD_HINT_SIZE];
+    if (password_hint_find(definition, hint))
+        import_result_advise(imported, "%s", hint);
     job_yaml_print(definition, definition->name, &imported->yaml);
     memcpy(APPEND(imported->names, imported->job_count, imported->name_capacity), definition->name,
            NAME_SIZE);

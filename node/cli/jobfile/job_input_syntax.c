@@ -138,7 +138,7 @@ bool job_input_read_secrets(struct job_reading *reading, const struct job_file_n
     if (!job_value_variables(&reading->value, map, &pairs, &count))
         return false;
     for (size_t i = 0; i < count; i++)
-        if (!add_secret(reading, map->entries[i].value,
+        if (!add_secret(reading, job_file_find(map, pairs[i].key),
                         &(struct definition_secret){pairs[i].key, pairs[i].value, is_file}))
             return false;
     return true;

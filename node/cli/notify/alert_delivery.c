@@ -56,6 +56,26 @@ static int spawn_and_wait(const char *const *argv, int input, int output)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
+// Explains an exit code of curl, for use when its own message, which may quote the address, must not be
+// shown.
+static const char *explain_curl(int code)
+{
+    switch (code) {
+    case 6:
+        return "could not resolve the host";
+    case 7:
+        return "could not connect to the server";
+    case 28:
+        return "timed out";
+    case 60:
+        return "the server's certificate is not trusted";
+    case 67:
+        return "login denied";
+    default:
+        return "see EXIT CODES in `man curl`";
+    }
+}
+
 // Runs a delivery program with the body as its input and stores its first line of output as the result.
 // Returns true if it exits with 0.
 static bool run(struct delivery *delivery, const char *const *argv)
@@ -72,6 +92,8 @@ static bool run(struct delivery *delivery, const char *const *argv)
         return set_result(delivery, false, "%s is not installed on %s", argv[0], delivery->message->node);
     if (code < 0)
         return set_result(delivery, false, "%s: %s", argv[0], strerror(-code));
+    if (code && delivery->destination->is_secret)
+        return set_result(delivery, false, "curl: (%d) %s", code, explain_curl(code));
     if (code && !delivery->answer[0])
         return set_result(delivery, false, "%s exited with status %d", argv[0], code);
     return code == 0;

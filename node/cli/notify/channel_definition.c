@@ -88,6 +88,11 @@ static void set_command(const struct destination *destination, const char *to, b
                                                                     : print_new(COMMAND "%s", option);
     set_text(arena, map, "shell", command);
     set_text(arena, map, "stdin", to);
+    if (destination->is_secret) {
+        AUTO_FREE char *secret = print_new(DESTINATION_SECRET_VARIABLE "=%s", destination->target);
+        set_text(arena, map, "secret_files", secret);
+        return;
+    }
     if (destination->kind != DESTINATION_SENDMAIL && destination->kind != DESTINATION_EXEC &&
         destination->kind != DESTINATION_FILE)
         return;

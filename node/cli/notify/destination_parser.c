@@ -1,11 +1,14 @@
 #include "node/cli/notify/destination_parser.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 #include "proto/base/text.h"
+#include "proto/record/definition.h"
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
@@ -32,12 +35,24 @@ static const char *read_path(const char *text, struct destination *destination)
     return text[0] == '/' ? NULL : "expected a path that begins with /";
 }
 
+static const char *read_secret(const char *text, struct destination *destination)
+{
+    const char *name = definition_channel_name(text) ? definition_channel_name(text) : text;
+    snprintf(destination->target, sizeof destination->target, "%s", name);
+    destination->is_in_file = destination->is_secret = true;
+    return name_is_valid(bytes_of_text(name))
+               ? NULL
+               : "expected the name of a secret; store the URL with `katydid secret set notify/NAME`";
+}
+
 static const char *read_url(const char *text, struct destination *destination)
 {
     const char *host =
         text_after(text, "https://") ? text_after(text, "https://") : text_after(text, "http://");
     const char *path = text_after(text, "file:");
     destination->is_in_file = path != NULL;
+    if (text_after(text, "secret:"))
+        return read_secret(text_after(text, "secret:"), destination);
     if (path)
         return read_path(path, destination);
     snprintf(destination->target, sizeof destination->target, "%s", text);
@@ -96,6 +111,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
         {"heartbeat:", DESTINATION_HEARTBEAT, false, read_url},
         {"exec:", DESTINATION_EXEC, false, read_path},
         {"file:", DESTINATION_FILE, true, read_url},
+        {"secret:", DESTINATION_FILE, true, read_url},
     };
     if (strlen(text) >= DESTINATION_SIZE)
         return "it is longer than 1023 characters";
@@ -111,7 +127,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     }
     return strchr(text, '@') && !strchr(text, ':')
                ? "to send email, put mailto: in front of it"
-               : "it must begin with https://, mailto:, smtp://, slack:, heartbeat:, exec: or file:";
+               : "it must begin with https://, mailto:, smtp://, slack:, heartbeat:, exec:, file: or secret:";
 }
 
 static const char *parse_stored(const char *text, struct destination *destination)
@@ -122,10 +138,13 @@ static const char *parse_stored(const char *text, struct destination *destinatio
     if (error)
         return error;
     if (stored.is_in_file || stored.kind == DESTINATION_EXEC || stored.kind == DESTINATION_HEARTBEAT)
-        return "file:, exec: and heartbeat: are not allowed in a destination file";
+        return "file:, secret:, exec: and heartbeat: are not allowed in a stored destination";
+    if (destination->is_secret && stored.kind == DESTINATION_SENDMAIL)
+        return "mailto: is not allowed in a secret, because `ps` shows the address that sendmail gets";
     if (is_url_wanted && stored.kind != DESTINATION_TEXT && stored.kind != DESTINATION_SLACK)
         return "expected a URL, like https://example.org/path";
     stored.kind = is_url_wanted ? destination->kind : stored.kind;
+    stored.is_secret = destination->is_secret;
     *destination = stored;
     return NULL;
 }
@@ -135,11 +154,15 @@ int destination_resolve(struct destination *destination)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (!destination->is_in_file)
         return COMMAND_DONE;
-    int outcome = file_load(destination->target, DESTINATION_SIZE, &text);
+    const char *path = destination->is_secret ? getenv(DESTINATION_SECRET_VARIABLE) : destination->target;
+    int outcome = path ? file_load(path, DESTINATION_SIZE, &text) : -ENOENT;
     buffer_add_u8(&text, 0);
     text.data[strcspn((char *)text.data, "\r\n")] = 0;
     const char *error = outcome ? strerror(-outcome) : parse_stored((char *)text.data, destination);
-    return error ? print_failure("%s: %s", destination->target, error) : COMMAND_DONE;
+    if (!error)
+        return COMMAND_DONE;
+    return print_failure("%s%s: %s", destination->is_secret ? "secret " DEFINITION_CHANNELS "/" : "",
+                         destination->target, error);
 }
 
 void destination_show(const char *text, struct buffer *out)

@@ -9,10 +9,14 @@
 //   heartbeat:URL                          periodic GET, for a dead man's switch
 //   exec:/path                             a program, with the title as argument and the text on stdin
 //   file:/path                             a URL or mail destination, read from a file on the sending node
+//   secret:NAME                            a URL or SMTP destination, stored as the secret notify/NAME
 #ifndef NODE_CLI_NOTIFY_DESTINATION_PARSER_H
 #define NODE_CLI_NOTIFY_DESTINATION_PARSER_H
 
 #include "proto/base/bytes.h"
+
+// The variable with the path of the secret file, in the job of a `secret:` destination
+#define DESTINATION_SECRET_VARIABLE "ALERT_DESTINATION_FILE"
 
 enum {
     DESTINATION_SIZE = 1024,
@@ -33,6 +37,8 @@ enum destination_kind {
 struct destination {
     enum destination_kind kind;
     bool is_in_file;
+    bool
+        is_secret; // while `is_in_file`, `target` names the secret; afterwards, no message may quote `target`
     char target[DESTINATION_SIZE]; // a URL or a path; for SMTP, the server's URL
     char to[DESTINATION_MAILBOX_SIZE], from[DESTINATION_MAILBOX_SIZE]; // mail addresses; `from` may be ""
     bool has_password;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/output/password_hint.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "node/runner/exec/exec_check.h"
@@ -42,11 +43,15 @@ static void check_program(const struct check *check)
         print_warning(check, "%s", reason_text(exec_check_explain(&subject, &exec_check).packed).text);
 }
 
-// Warns if a directory that the job needs does not exist on this machine. A permission error causes no
-// warning, because the directory may exist.
+// Returns true if an absolute path does not exist on this machine. After a permission error, it may exist.
+static bool is_missing(const char *path)
+{
+    return path && path[0] == '/' && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
 static void check_directory(const struct check *check, const char *path)
 {
-    if (path && path[0] == '/' && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR))
+    if (is_missing(path))
         print_warning(check, "there is no directory %s on %s", path, check->node);
 }
 
@@ -81,6 +86,8 @@ static void check_local(const struct check *check)
         return;
     check_user(check);
     check_directory(check, definition->directory);
+    if (is_missing(definition->env_file))
+        print_warning(check, "there is no env file %s on %s", definition->env_file, check->node);
 }
 
 size_t warnings_check_local(struct warnings *warnings, struct session *session,
@@ -89,6 +96,9 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
     struct check check = {.warnings = warnings, .definition = definition};
     const struct demand_nodes *nodes = &warnings->nodes;
     size_t count = 0;
+    char hint[PASSWORD_HINT_SIZE];
+    if (password_hint_find(definition, hint))
+        print_warning(&check, "%s", hint);
     if (demand_nodes_load(&session->client, &warnings->nodes) != COMMAND_DONE)
         return 0;
     for (const struct control_member *member = nodes->members;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/runner/authorize/start_check.h"
+#include "proto/base/text.h"
 
 static bool change_arguments(struct definition *definition, const struct run_request *request,
                              struct arena *arena)
@@ -49,11 +50,24 @@ static bool add_variables(struct definition *definition, const struct run_reques
     return true;
 }
 
+static bool sets_variable(const struct run_request *request, const char *name)
+{
+    for (size_t i = 0; i < request->variable_count; i++) {
+        const char *rest = text_after(request->variables[i], name);
+        if (rest && *rest == '=')
+            return true;
+    }
+    return false;
+}
+
 static int change_command(struct check *check, const struct run_request *request)
 {
     struct definition *definition = &check->definition;
     if (strcmp(request->user, definition->user) != 0)
         return check_deny(check, REASON_REQUEST_OTHER_USER, request->user, definition->user);
+    for (size_t i = 0; i < definition->secret_count; i++)
+        if (sets_variable(request, definition->secrets[i].variable))
+            return check_deny(check, REASON_SECRET_OVERRIDDEN, definition->secrets[i].variable);
     arena_allow(&check->arena, run_request_override_size(request));
     if ((request->has_arguments && !change_arguments(definition, request, &check->arena)) ||
         (request->variable_count && !add_variables(definition, request, &check->arena)))

@@ -272,6 +272,24 @@ static bool allows(const struct policy *policy, const struct definition *definit
     return !evaluation.denial.packed[0];
 }
 
+size_t policy_list_variable_rules(const struct policy *policy, const struct definition *definition,
+                                  struct env_file_rule *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < policy->line_count; i++)
+        if (policy->lines[i].subject == SUBJECT_ENV)
+            out[count++] =
+                (struct env_file_rule){policy->path, policy->lines[i].pattern, policy->lines[i].allows};
+    AUTO_FREE char *command = join_command(definition);
+    AUTO_FREE char *condition =
+        conditions_command(&definition->when)
+            ? join_command(&(struct definition){.shell = conditions_command(&definition->when)})
+            : NULL;
+    if (needs_exception(policy, command) || (condition && needs_exception(policy, condition)))
+        out[count++] = (struct env_file_rule){policy->path, "*", false};
+    return count;
+}
+
 bool policy_denies_background(struct policy *policy)
 {
     if (!policy->path)

@@ -12,6 +12,7 @@
 
 #include <sys/stat.h>
 
+#include "node/runner/exec/env_file.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
@@ -39,6 +40,10 @@ void policy_deinit(struct policy *policy); // safe on a zeroed struct
 // if it has changed.
 bool policy_allows(struct policy *policy, const struct definition *definition,
                    struct reason *ret_reason) WARN_UNUSED;
+// Writes the rules for the variables of the job's env file to `out`, which has room for `line_count` + 1, and
+// returns their number. Call after policy_allows(). The rules are valid until the policy is reloaded.
+size_t policy_list_variable_rules(const struct policy *policy, const struct definition *definition,
+                                  struct env_file_rule *out);
 // Returns true if the policy denies `background: keep`. Reloads the file if it has changed.
 bool policy_denies_background(struct policy *policy);
 

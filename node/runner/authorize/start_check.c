@@ -94,6 +94,7 @@ static void init_check(struct check *check, const struct check_context *context,
 
 void check_deinit(struct check *check)
 {
+    opened_secrets_deinit(&check->secrets);
     arena_deinit(&check->arena);
 }
 
@@ -379,7 +380,7 @@ static int rule_environment(struct check *check)
         if (strncmp(check->definition.environment[i].key, ENVIRONMENT_PREFIX, strlen(ENVIRONMENT_PREFIX)) ==
             0)
             return check_deny(check, REASON_VARIABLE_RESERVED, check->definition.environment[i].key);
-    return 0;
+    return check_secrets(check);
 }
 
 static int (*const RULES[])(struct check *check) = {

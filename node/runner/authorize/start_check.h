@@ -11,7 +11,8 @@
 //      and under a replaced definition, that happened before the edit (definition_lets_finish)
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 the job does not ask for at-most-once execution, which this build does not support
-//    7 the job sets no reserved environment variable, and each of its inputs has an acceptable value
+//    7 the job sets no reserved environment variable, each of its inputs has an acceptable value, and
+//      this node can decrypt its secrets
 // Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
 // checked before it (start_conditions.c).
 //
@@ -98,8 +99,11 @@ struct check {
     bool is_paused;                        // the job is paused, which `allows_pause` lets pass
     const struct watch_batch *file_change; // changed files that trigger the run, or NULL
     const char *file_path;                 // the watched path that has them
-    struct hash needed;                    // hash of the missing record, after CHECK_NEED
-    uint8_t rule;                          // number of the rule that failed, after CHECK_DENIED
+    // What the job's commands get besides their environment; set by check_secrets()
+    struct opened_secrets secrets;
+    struct env_file env_file;
+    struct hash needed; // hash of the missing record, after CHECK_NEED
+    uint8_t rule;       // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
 };
 
@@ -151,6 +155,8 @@ int check_run_request(struct check *check);
 int check_repeated_files(struct check *check);
 // Adds the job's inputs to the environment in `definition`, or denies the start (runner rule 7).
 int check_inputs(struct check *check);
+// Fills in `secrets` and `env_file`, or denies the start (runner rule 7). May also return CHECK_NEED.
+int check_secrets(struct check *check);
 // Returns the data of the event that triggers the run, or the data that a manual run passes in its place.
 struct bytes check_event_data(const struct check *check);
 int check_due(struct check *check); // Checks that the run is really due or was requested (runner rule 4).

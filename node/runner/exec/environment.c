@@ -1,5 +1,6 @@
 #include "node/runner/exec/environment.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,27 @@ static char **find_entry(const struct environment *environment, const char *name
     return NULL;
 }
 
+// Wipes the entry too, because it may hold a secret.
+static void free_entry(char *entry)
+{
+    sodium_memzero(entry, strlen(entry));
+    free(entry);
+}
+
+static void append_entry(struct environment *environment, char *entry)
+{
+    GROW(environment->entries, environment->count + 2, environment->capacity);
+    environment->entries[environment->count++] = entry;
+    environment->entries[environment->count] = NULL;
+}
+
+void environment_init_copy(struct environment *environment, char *const *entries)
+{
+    *environment = (struct environment){0};
+    for (; *entries; entries++)
+        append_entry(environment, base_copy_text(*entries));
+}
+
 void environment_set(struct environment *environment, const char *name, const char *value)
 {
     size_t size = strlen(name) + strlen(value) + 2;
@@ -23,12 +45,10 @@ void environment_set(struct environment *environment, const char *name, const ch
     snprintf(entry, size, "%s=%s", name, value);
     char **existing = find_entry(environment, name);
     if (existing) {
-        free(*existing);
+        free_entry(*existing);
         *existing = entry;
     } else {
-        GROW(environment->entries, environment->count + 2, environment->capacity);
-        environment->entries[environment->count++] = entry;
-        environment->entries[environment->count] = NULL;
+        append_entry(environment, entry);
     }
 }
 
@@ -61,7 +81,7 @@ void environment_init(struct environment *environment, const struct definition *
 void environment_deinit(struct environment *environment)
 {
     for (size_t i = 0; i < environment->count; i++)
-        free(environment->entries[i]);
+        free_entry(environment->entries[i]);
     free(environment->entries);
     *environment = (struct environment){0};
 }

@@ -3,7 +3,8 @@
 // The defaults PATH, HOME, USER, LOGNAME, SHELL and LANG come first, then the definition's variables, which
 // may override them. Last come KATYDID_JOB, KATYDID_RUN, KATYDID_DUE, KATYDID_ATTEMPT, KATYDID_NODE,
 // KATYDID_CAUSE and the details of the cause, which cannot be overridden. Only TZDIR is inherited from the
-// agent's environment, as one more default.
+// agent's environment, as one more default. The job's env file and secrets are added when the command is
+// spawned (spawn.h).
 #ifndef NODE_RUNNER_EXEC_ENVIRONMENT_H
 #define NODE_RUNNER_EXEC_ENVIRONMENT_H
 
@@ -31,7 +32,8 @@ struct environment {
 
 void environment_init(struct environment *environment, const struct definition *definition,
                       const struct account *account, const struct environment_run *run);
-void environment_deinit(struct environment *environment);
+void environment_init_copy(struct environment *environment, char *const *entries); // `entries` ends with NULL
+void environment_deinit(struct environment *environment);                          // wipes the values
 // Sets or replaces a variable. Copies `name` and `value`.
 void environment_set(struct environment *environment, const char *name, const char *value);
 // Returns the value of a variable, or NULL if it is not set.

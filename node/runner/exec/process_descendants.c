@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,30 +24,32 @@ int descendants_adopt(void)
     return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0 ? 0 : -errno;
 }
 
-static bool parse_run_id(struct bytes environment, struct run_id *ret_run)
-{
-    static const char name[] = ENVIRONMENT_RUN "=";
-    const char *at = (const char *)environment.data, *end = at + environment.size;
-    while (at < end) {
-        const char *stop = memchr(at, '\0', (size_t)(end - at));
-        if (!stop)
-            return false;
-        if (strncmp(at, name, sizeof name - 1) == 0)
-            return hex_decode(at + sizeof name - 1, ret_run->b, sizeof ret_run->b);
-        at = stop + 1;
-    }
-    return false;
-}
-
 // Reads the run id from the environment of a process. Returns false if it has none, has exited or cannot be
-// read.
+// read. The environment may hold secrets, so it passes only through buffers that are wiped.
 static bool find_run(pid_t pid, struct run_id *ret_run)
 {
-    char path[64];
-    CLEANUP(buffer_deinit) struct buffer environment = {0};
+    static const char NAME[] = ENVIRONMENT_RUN "=";
+    char path[64], chunk[4096], entry[sizeof NAME + 2 * RUN_ID_SIZE + 1]; // a longer entry is truncated
     snprintf(path, sizeof path, "/proc/%ld/environ", (long)pid);
-    return file_load(path, FILE_SIZE_MAX, &environment) == 0 && environment.size &&
-           parse_run_id(buffer_view(&environment), ret_run);
+    CLEANUP(file_close_fd) int file = open(path, O_RDONLY | O_CLOEXEC);
+    size_t used = 0, total = 0;
+    bool is_found = false;
+    for (ssize_t size; !is_found && total < FILE_SIZE_MAX && (size = read(file, chunk, sizeof chunk)) > 0;
+         total += (size_t)size) {
+        for (ssize_t i = 0; i < size && !is_found; i++) {
+            if (chunk[i] && used + 1 < sizeof entry)
+                entry[used++] = chunk[i];
+            if (chunk[i])
+                continue;
+            entry[used] = '\0';
+            used = 0;
+            is_found = strncmp(entry, NAME, sizeof NAME - 1) == 0;
+        }
+    }
+    const bool is_valid = is_found && hex_decode(entry + sizeof NAME - 1, ret_run->b, sizeof ret_run->b);
+    sodium_memzero(chunk, sizeof chunk);
+    sodium_memzero(entry, sizeof entry);
+    return is_valid;
 }
 
 struct pids {

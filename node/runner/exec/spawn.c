@@ -3,15 +3,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -35,20 +40,33 @@ enum stage {
     STAGE_CPUS,
     STAGE_USER,
     STAGE_INPUT,
+    STAGE_ENV_FILE,
+    STAGE_ENV_FILE_TYPE,
+    STAGE_SECRET_FILE,
     STAGE_HOME,
     STAGE_DIRECTORY,
     STAGE_EXEC,
     STAGE_INTERPRETER, // the program exists but its interpreter does not
-    STAGE_DRY_RUN_DONE,
+    STAGE_DONE,        // the child has finished a dry run, or has read the env file
+};
+
+// Reserves room for the path of a secret file in its variable, until the child knows its process id.
+static const char SECRET_PATH_PLACEHOLDER[] = "/proc/2147483647/fd/999";
+
+struct env_text {
+    uint8_t *data; // has room for ENV_FILE_SIZE_MAX + 1 bytes
+    size_t size;
 };
 
 // State shared between parent and child: the child's inputs, and its progress and error. Lives on the
 // parent's stack.
 struct child_state {
     const struct spawn_request *request;
-    int input, output, errors; // the child's descriptors; input is -1 for /dev/null
-    int values;                // 0 for none
-    int cgroup;                // descriptor of cgroup.procs, or -1 if none
+    int input, output, errors;                      // the child's descriptors; input is -1 for /dev/null
+    int values;                                     // 0 for none
+    int cgroup;                                     // descriptor of cgroup.procs, or -1 if none
+    struct env_text *env_text;                      // if set, the child only reads the env file into it
+    char *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // for each secret file, the value of its variable
     const char *home;
     struct parent_death parent_death;
     cpu_set_t cpus;
@@ -198,6 +216,62 @@ IN_CHILD static bool open_files(struct child_state *child)
     return true;
 }
 
+// Reads the env file, up to one byte more than the limit. Always returns false, so that the child exits.
+// Files in /proc are refused, because those of this process describe the runner's memory.
+IN_CHILD static bool read_env_file(struct child_state *child)
+{
+    struct env_text *text = child->env_text;
+    struct stat status;
+    struct statfs file_system;
+    child->stage = STAGE_ENV_FILE;
+    const int file = open(child->request->env_file.path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (file < 0 || fstat(file, &status) != 0 || fstatfs(file, &file_system) != 0)
+        return fail(child, STAGE_ENV_FILE);
+    if (!S_ISREG(status.st_mode) || file_system.f_type == PROC_SUPER_MAGIC)
+        return fail(child, STAGE_ENV_FILE_TYPE);
+    long size;
+    while ((size = syscall(SYS_read, file, text->data + text->size, ENV_FILE_SIZE_MAX + 1 - text->size)) > 0)
+        text->size += (size_t)size;
+    return fail(child, size < 0 ? STAGE_ENV_FILE : STAGE_DONE);
+}
+
+// Overwrites SECRET_PATH_PLACEHOLDER with the path of our descriptor `fd`, which has three digits.
+IN_CHILD static bool write_secret_path(char *path, int fd)
+{
+    char *at = path + sizeof "/proc/" - 1;
+    const long size = syscall(SYS_readlinkat, AT_FDCWD, "/proc/self", at, sizeof "2147483647" - 1);
+    if (size <= 0)
+        return false;
+    at += size;
+    for (const char *c = "/fd/"; *c; c++)
+        *at++ = *c;
+    for (int unit = 100; unit; unit /= 10)
+        *at++ = (char)('0' + fd / unit % 10);
+    *at = '\0';
+    return true;
+}
+
+IN_CHILD static bool open_secret_file(const struct opened_secret *secret, int fd)
+{
+    const int file = (int)syscall(SYS_memfd_create, "katydid-secret", MFD_ALLOW_SEALING);
+    return file >= 0 && fchmod(file, S_IRUSR) == 0 &&
+           syscall(SYS_write, file, secret->value, secret->size) == (long)secret->size &&
+           lseek(file, 0, SEEK_SET) == 0 &&
+           syscall(SYS_fcntl, file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) ==
+               0 &&
+           (file == fd || (dup2(file, fd) == fd && close(file) == 0));
+}
+
+IN_CHILD static bool open_secret_files(struct child_state *child)
+{
+    const struct opened_secrets *secrets = &child->request->secrets;
+    for (int i = 0; i < (int)secrets->count; i++)
+        if (secrets->items[i].is_file && (!open_secret_file(&secrets->items[i], SPAWN_SECRET_FD + i) ||
+                                          !write_secret_path(child->secret_paths[i], SPAWN_SECRET_FD + i)))
+            return fail(child, STAGE_SECRET_FILE);
+    return true;
+}
+
 IN_CHILD static bool enter_directory(struct child_state *child)
 {
     const char *directory = child->request->directory;
@@ -271,7 +345,7 @@ IN_CHILD static bool check_program(struct child_state *child)
     exec_check_find(&request->subject, request->path, &child->exec_problem);
     if (request->reports_set_id && !request->limits.may_gain)
         set_id_check_find(request->argv, request->path, child->set_id_program);
-    return !request->is_dry_run || fail(child, STAGE_DRY_RUN_DONE);
+    return !request->is_dry_run || fail(child, STAGE_DONE);
 }
 
 IN_CHILD static int child_main(void *argument)
@@ -283,8 +357,8 @@ IN_CHILD static int child_main(void *argument)
     if (setsid() < 0)
         fail(child, STAGE_SETUP);
     else if (arm_death_signal(child) && enter_cgroup(child) && switch_user(child) && unshare_files(child) &&
-             open_files(child) && enter_directory(child) && set_limits(child) && set_own_limits(child) &&
-             check_program(child)) {
+             open_files(child) && (child->env_text ? read_env_file(child) : open_secret_files(child)) &&
+             enter_directory(child) && set_limits(child) && set_own_limits(child) && check_program(child)) {
         sigaction(SIGPIPE, &standard, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -321,10 +395,12 @@ static struct reason explain(const struct child_state *child)
     const char *directory = request->directory ? request->directory : request->account->home;
     if (!child->has_failed && child->stage == STAGE_DIRECTORY)
         return reason_make(REASON_DIRECTORY_HANGS, directory);
+    if (!child->has_failed && child->env_text)
+        return reason_make(REASON_ENV_FILE_HANGS, request->env_file.path);
     if (!child->has_failed)
         return reason_make(REASON_COMMAND_HANGS, command);
     switch (child->stage) {
-    case STAGE_DRY_RUN_DONE:
+    case STAGE_DONE:
         return (struct reason){0};
     case STAGE_INTERPRETER:
         return explain_interpreter(child);
@@ -334,6 +410,12 @@ static struct reason explain(const struct child_state *child)
         if (child->error == EACCES || child->error == ENOEXEC)
             return reason_make(REASON_EXEC_NOT_EXECUTABLE, command);
         return reason_make(REASON_EXEC_ERROR, error, command);
+    case STAGE_ENV_FILE:
+        return reason_make(REASON_ENV_FILE_ERROR, request->env_file.path, error, request->account->name);
+    case STAGE_ENV_FILE_TYPE:
+        return reason_make(REASON_ENV_FILE_NOT_REGULAR, request->env_file.path);
+    case STAGE_SECRET_FILE:
+        return reason_make(REASON_SECRET_FILE_ERROR, error);
     case STAGE_HOME:
         return reason_make(REASON_HOME_ERROR, error, child->home);
     case STAGE_DIRECTORY:
@@ -427,10 +509,9 @@ void spawn_close_writers(const struct spawn_pipes *pipes)
     close(pipes->errors[1]);
 }
 
-bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
-                struct spawn_diagnosis *ret_result)
+static struct child_state new_child(const struct spawn_request *request, const struct spawn_pipes *pipes)
 {
-    struct child_state child = {.request = request,
+    return (struct child_state){.request = request,
                                 .input = -1,
                                 .cgroup = -1,
                                 .home = account_work_dir(request->account),
@@ -440,25 +521,76 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                                 .parent_death = pipes->parent_death,
                                 .parent = getpid(),
                                 .is_root = geteuid() == 0};
+}
+
+// Returns true if the process still exists: it has called exec, or was killed and has not been reaped.
+static bool run_child(struct child_state *child, pid_t *ret_pid, struct spawn_diagnosis *ret_result)
+{
+    const struct spawn_request *request = child->request;
     pid_t pid = -1;
-    if (prepare_limits(&child) && (!request->standard_input.size ||
-                                   (child.input = file_open_memfd(request->standard_input, false)) >= 0))
-        pid = clone_child(&child, ret_pid);
-    if (pid < 0 && !child.has_failed)
-        fail(&child, STAGE_SETUP);
-    file_close_fd(&child.cgroup);
-    if (child.input >= 0)
-        close(child.input);
-    if (child.has_failed && pid > 0) {
+    if (prepare_limits(child) && (!request->standard_input.size ||
+                                  (child->input = file_open_memfd(request->standard_input, false)) >= 0))
+        pid = clone_child(child, ret_pid);
+    if (pid < 0 && !child->has_failed)
+        fail(child, STAGE_SETUP);
+    file_close_fd(&child->cgroup);
+    if (child->input >= 0)
+        close(child->input);
+    if (child->has_failed && pid > 0) {
         // Clear the pid before reaping the child, so that no other thread signals a reused pid.
         __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE);
         while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
             continue;
     }
-    ret_result->reason = explain(&child);
-    ret_result->exec_problem = explain_program(&child);
-    memcpy(ret_result->set_id_program, child.set_id_program, sizeof child.set_id_program);
-    return !child.has_failed;
+    ret_result->reason = explain(child);
+    ret_result->exec_problem = explain_program(child);
+    memcpy(ret_result->set_id_program, child->set_id_program, sizeof child->set_id_program);
+    return !child->has_failed;
+}
+
+// Adds the variables of the env file to `environment`, or else sets a reason. Returns true if the reading
+// child was killed, which then stands in for the command.
+static bool load_env_file(struct child_state child, struct environment *environment, pid_t *ret_pid,
+                          struct spawn_diagnosis *ret_result)
+{
+    const struct env_file *file = &child.request->env_file;
+    struct env_text text = {.data = base_alloc(ENV_FILE_SIZE_MAX + 1, 1)};
+    child.env_text = &text;
+    const bool is_killed = run_child(&child, ret_pid, ret_result);
+    if (text.size > ENV_FILE_SIZE_MAX)
+        ret_result->reason = reason_make(REASON_ENV_FILE_TOO_LARGE, file->path, ENV_FILE_SIZE_MAX);
+    else if (!ret_result->reason.packed[0])
+        (void)!env_file_apply(file, bytes_of(text.data, text.size), environment, &ret_result->reason);
+    sodium_memzero(text.data, text.size);
+    free(text.data);
+    return is_killed;
+}
+
+bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
+                struct spawn_diagnosis *ret_result)
+{
+    struct child_state child = new_child(request, pipes);
+    if (!request->env_file.path && !request->secrets.count)
+        return run_child(&child, ret_pid, ret_result);
+    CLEANUP(environment_deinit) struct environment environment = {0};
+    environment_init_copy(&environment, request->environment);
+    if (request->env_file.path) {
+        const bool is_killed = load_env_file(child, &environment, ret_pid, ret_result);
+        if (ret_result->reason.packed[0])
+            return is_killed;
+    }
+    for (size_t i = 0; i < request->secrets.count; i++) {
+        const struct opened_secret *secret = &request->secrets.items[i];
+        environment_set(&environment, secret->variable,
+                        secret->is_file ? SECRET_PATH_PLACEHOLDER : secret->value);
+        child.secret_paths[i] = (char *)(uintptr_t)environment_find(&environment, secret->variable);
+    }
+    struct spawn_request complete = *request;
+    complete.environment = environment.entries;
+    if (environment_find(&environment, "PATH"))
+        complete.path = environment_find(&environment, "PATH");
+    child.request = &complete;
+    return run_child(&child, ret_pid, ret_result);
 }
 
 static void open_standard_files(void)

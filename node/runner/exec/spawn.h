@@ -11,6 +11,13 @@
 // The calling thread blocks until exec, which can hang on a slow file system, or because the job's user has
 // stopped the child with a signal. All processes are therefore started by spawn threads (spawn_pool.h).
 //
+// A job's env file is read first, by a child of its own that has the job's permissions and can be killed like
+// the command. The spawn thread parses the text.
+//
+// The child creates each secret file as a sealed memfd that only the job's user can open. Its path is
+// /proc/PID/fd/N with the command's process id, because /proc/self would fail in descendants that do not
+// inherit descriptors, such as those of Python's subprocess module.
+//
 // The command leads its own session and process group, dies with the runner (parent_death_signal.h), gains no
 // privileges from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024
 // descriptors.
@@ -18,7 +25,9 @@
 #define NODE_RUNNER_EXEC_SPAWN_H
 
 #include "node/runner/exec/cgroup.h"
+#include "node/runner/exec/env_file.h"
 #include "node/runner/exec/exec_check.h"
+#include "node/runner/exec/opened_secrets.h"
 #include "node/runner/exec/parent_death_signal.h"
 #include "node/runner/exec/user_account_lookup.h"
 #include "proto/local/runner_frame.h"
@@ -29,6 +38,7 @@
 // The descriptor and path of $KATYDID_OUTPUT. The number is above those that scripts and shells choose.
 #define SPAWN_VALUES_FD   100
 #define SPAWN_VALUES_PATH "/proc/self/fd/100"
+#define SPAWN_SECRET_FD   101 // the descriptor of the job's first secret, if that is a file; the others follow
 
 struct spawn_limits {     // a zero field means no limit
     struct cgroup cgroup; // cgroup to start in
@@ -50,6 +60,8 @@ struct spawn_request {
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
+    struct env_file env_file;      // adds to `environment`, and may change `path`
+    struct opened_secrets secrets; // borrowed; overrides `environment` and `env_file`
     struct spawn_limits limits;
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)

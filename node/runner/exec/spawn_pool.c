@@ -144,6 +144,7 @@ static void *spawn_thread(void *argument)
             start_command(item);
         else
             item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
+        opened_secrets_deinit(&item->request.secrets);
         release_pipes(pool, &item->pipes, low);
         pthread_mutex_lock(&pool->worker.mutex);
         remove_item(&pool->busy, item);
@@ -215,6 +216,7 @@ static void free_items(struct item_list *list)
     while (list->first) {
         struct spawn_pool_item *item = list->first;
         list->first = item->next;
+        opened_secrets_deinit(&item->request.secrets);
         arena_deinit(&item->arena);
         free(item);
     }
@@ -276,6 +278,8 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
         .path = arena_text(arena, bytes_of_text(request->path)),
         .account = &item->account,
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
+        .env_file = env_file_copy(&request->env_file, arena),
+        .secrets = opened_secrets_copy(&request->secrets),
         .limits = request->limits,
         .subject = request->subject,
         .reports_set_id = request->reports_set_id,

@@ -57,6 +57,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .account = &check->user,
                                     .directory = definition->directory,
                                     .standard_input = input_of(check),
+                                    .env_file = check->env_file,
+                                    .secrets = check->secrets,
                                     .gets_own_program = is_channel,
                                     .reports_set_id = true};
     if (definition->shell)
@@ -141,21 +143,41 @@ static bool open_values_file(struct processes_run *run)
     return file >= 0;
 }
 
+// Opens the run's output pipes, behind a filter if it has secrets. Returns false and sets errno on failure.
+static bool open_output(struct runner *runner, const struct check *check, struct processes_run *run,
+                        struct spawn_pipes *ret_pipes)
+{
+    const struct opened_secrets *secrets = &check->secrets;
+    struct bytes values[COUNT_OF(secrets->items)] = {0};
+    if (!spawn_open_pipes(ret_pipes))
+        return false;
+    run->output = ret_pipes->output[0];
+    run->errors = ret_pipes->errors[0];
+    for (size_t i = 0; i < secrets->count; i++)
+        values[i] = bytes_of(secrets->items[i].value, secrets->items[i].size);
+    if (!secrets->count || processes_mask(&runner->processes, run, values, secrets->count))
+        return true;
+    const int error = errno;
+    spawn_close_writers(ret_pipes);
+    file_close_fd(&run->output);
+    file_close_fd(&run->errors);
+    errno = error;
+    return false;
+}
+
 static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct spawn_pipes pipes;
     if (check->user_error) {
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
     } else if (!parent_death_open(&run->parent_death) || !open_values_file(run) ||
-               !spawn_open_pipes(&pipes)) {
+               !open_output(runner, check, run, &pipes)) {
         const char *why = strerror(errno);
         parent_death_close(&run->parent_death);
         fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
     } else {
         pipes.values = run->values_file;
         pipes.parent_death = run->parent_death;
-        run->output = pipes.output[0];
-        run->errors = pipes.errors[0];
         queue_spawn(runner, check, &pipes, processes_add(&runner->processes, run));
     }
 }

@@ -25,6 +25,8 @@ static void start_command(struct runner *runner, const struct check *check, cons
                                           .path = environment_find(&environment, "PATH"),
                                           .account = &check->user,
                                           .directory = check->definition.directory,
+                                          .env_file = check->env_file,
+                                          .secrets = check->secrets,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     condition_commands_start(&runner->conditions, runner->spawn_pool, id, &request);

@@ -294,7 +294,7 @@ class CommandLine(fleet_case.FleetCase):
 
     def test_a_warning_names_what_looks_like_a_secret(self):
         answer = self.one.run("add", "s", "--every", "1h", *fleet.USER, "--env", "DB_PASSWORD=x", "--", "true")
-        self.assertIn("`password`", answer.stderr)
+        self.assertIn("`katydid secret set DB_PASSWORD`", answer.stderr)
 
     def test_empty_output_is_distinguished_from_no_run(self):
         self.one.add("still", "--every", "1h", "--", "true")

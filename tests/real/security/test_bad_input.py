@@ -48,7 +48,7 @@ BAD_FILES = [
     (YAML_HEAD + "  x: {cron: */5 * * * *, user: root, run: [true]}\n", ("quote", "3")),
     (YAML_HEAD + "  x:\n    cron: */5 * * * *\n    run: ['true']\n", ("quote", "4")),
     (YAML_HEAD + "  x: {every: 5m, frequency: 3, run: ['true']}\n", ("frequency", "3")),
-    (YAML_HEAD + "  x: {every: 5m, run: ['true'], secrets: [NAME]}\n", ("secrets", "3")),
+    (YAML_HEAD + "  x: {every: 5m, run: ['true'], secrets: {A: 'a value!'}}\n", ("secret set", "3")),
     (YAML_HEAD + "  x: {every: 5m}\n", ("run",)),
     (YAML_HEAD + "  x: {every: 5m, run: ['true'], shell: 'true'}\n", ("shell",)),
     (YAML_HEAD + "  x: {every: 5m, every: 6m, run: ['true']}\n", ("every",)),

@@ -52,30 +52,6 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
     return COMMAND_DONE;
 }
 
-// Returns a word such as "password" that suggests `text` contains a secret, or NULL if there is none.
-static const char *find_secret_word(const char *text)
-{
-    static const char *const WORDS[] = {"password", "passwd", "secret", "token", "api_key", "apikey"};
-    for (size_t i = 0; i < COUNT_OF(WORDS); i++) {
-        if (strcasestr(text, WORDS[i]))
-            return WORDS[i];
-    }
-    return NULL;
-}
-
-static void warn_secrets(const struct definition *definition)
-{
-    const char *word = definition->shell ? find_secret_word(definition->shell) : NULL;
-    for (size_t i = 0; i < definition->environment_count && !word; i++)
-        word = find_secret_word(definition->environment[i].key);
-    for (size_t i = 0; i < definition->argument_count && !word; i++)
-        word = find_secret_word(definition->argv[i]);
-    if (word)
-        print_notice("`%s` looks like a secret, and every node can read job definitions; keep secrets in a "
-                     "file on the node",
-                     word);
-}
-
 static void print_next(const struct preview *preview, const char *title)
 {
     bool will_run = false;
@@ -212,6 +188,5 @@ int commands_add(const struct command_line *line)
     if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         return print_failure("%s", error.error.text);
     RETURN_IF_ERROR(add_options_check_future(&preview, &job.definition, "added"));
-    warn_secrets(&job.definition);
     return add_to_fleet(line, &job, &preview, &arena);
 }

@@ -284,7 +284,8 @@ static void print_added(const struct definition *definition)
         print_line("note  nothing is sent while %s is offline; use --where to let several nodes send",
                    definition->node);
     if (!destination_parse(definition->standard_input, &destination) && destination.has_password)
-        print_line("note  every node can read the password; use file:/path to keep it on the sending nodes");
+        print_line("note  every node can read the password; store the URL with `katydid secret set "
+                   "notify/NAME` and use secret:NAME");
 }
 
 static int add(const struct command_line *line)
