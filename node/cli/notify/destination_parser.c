@@ -138,7 +138,7 @@ static const char *parse_stored(const char *text, struct destination *destinatio
     if (error)
         return error;
     if (stored.is_in_file || stored.kind == DESTINATION_EXEC || stored.kind == DESTINATION_HEARTBEAT)
-        return "file:, secret:, exec: and heartbeat: are not allowed in a stored destination";
+        return "file:, secret:, exec: and heartbeat: are not allowed in a destination file or secret";
     if (destination->is_secret && stored.kind == DESTINATION_SENDMAIL)
         return "mailto: is not allowed in a secret, because `ps` shows the address that sendmail gets";
     if (is_url_wanted && stored.kind != DESTINATION_TEXT && stored.kind != DESTINATION_SLACK)
