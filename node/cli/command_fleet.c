@@ -195,6 +195,10 @@ static const struct command COMMANDS[] = {
     COMMAND("label", commands_label, "NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX,
             "add or remove labels on a node", .example = "label gw-1 site=berlin spare-",
             .details = "K=V sets a label and K- removes it."),
+    COMMAND("role", commands_role, "NODE peer|worker", 2, 2, "make a node a peer or a worker",
+            .example = "role gw-1 worker",
+            .details =
+                "A worker runs only jobs with --workers or pinned to it, and has no say on other jobs."),
     COMMAND(
         "key", commands_key, "list|request NAME|grant FILE|revoke NAME", 1, 2,
         "list, request, grant or revoke operator keys",

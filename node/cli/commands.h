@@ -30,6 +30,7 @@ int commands_jobs(const struct command_line *line);
 int commands_join(const struct command_line *line);
 int commands_key(const struct command_line *line);
 int commands_label(const struct command_line *line);
+int commands_role(const struct command_line *line);
 int commands_leave(const struct command_line *line);
 int commands_logs(const struct command_line *line);
 int commands_members(const struct command_line *line);

@@ -9,7 +9,7 @@ import { count, duration, number, size } from "./format.js";
 
 const JOB_COUNT = 20, QUEUE_LIMIT = 20;
 export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
-const LIST_FIELDS = `${HEALTH_FIELDS},self,labels,version,clock_offset_ms,path,via`;
+const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function problemOf(member) {
@@ -58,6 +58,7 @@ function useMembers(on, more = "") {
 const COLUMNS = [
     ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this node</span>}</>, "name"],
     ["State", (member) => <MemberState member={member} />, "stacked"],
+    ["Role", ({ role }) => role, "tight wide"],
     ["Queue", ({ meter }) => loadOf(meter), "load"],
     ["Jobs", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
     ["Clock offset", clockOf, "amount wide"],
@@ -69,7 +70,7 @@ const COLUMNS = [
 
 function List({ search = "" }) {
     const { all, members, meters } = useMembers(kinds("run", "member", "job")), wanted = search.trim().toLowerCase();
-    const shown = all.filter((member) => [member.name, member.state, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
+    const shown = all.filter((member) => [member.name, member.state, member.role, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
     return (
         <>
             <h1>Nodes {members.answer && <small>{wanted && `${shown.length} of `}{all.length}</small>}</h1>
@@ -132,6 +133,7 @@ function Node({ name, status }) {
                 <div>
                     <Section title="Machine">
                         <Facts facts={[
+                            ["Role", member.role],
                             ["Address", member.address],
                             ["Path", pathOf(member)],
                             ["Labels", labelsOf(member)],

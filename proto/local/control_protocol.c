@@ -465,6 +465,7 @@ static const struct codec_field REPLY_FIELDS[] = {
     CODEC_NUMBER(3, struct control_reply, exit_status, 0, UINT8_MAX),
     CODEC_TEXT(4, struct control_reply, text, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(5, struct control_reply, complete),
+    CODEC_ANY(431, struct control_reply, is_own_only),
     CODEC_TEXTS(6, struct control_reply, unreachable, unreachable_count, CONTROL_NAME_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(70, struct control_reply, next_ms),

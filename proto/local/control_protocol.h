@@ -472,6 +472,7 @@ struct control_reply {
     uint32_t exit_status; // as in node/cli/command.h
     const char *text;
     bool complete;
+    bool is_own_only;               // the node is a worker, and the answer covers only its own runs
     const char *const *unreachable; // node names
     size_t unreachable_count;
     // In the last reply of runs: a reason that says where the history ends if the answer reaches that far, or

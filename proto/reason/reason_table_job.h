@@ -100,6 +100,9 @@
     /* Why no node is eligible */ \
     ROW(NO_ELIGIBLE_NODE, NO_NODE, "no eligible node[: {causes:reason}]") \
     ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \
+    ROW(NO_PEER_ONLINE, OTHER, \
+        "no peer is online, so workers run only their pinned and `--spread all` jobs and no alert is sent|; " \
+        "start a peer, or promote a node with `katydid role NODE peer`") \
     ROW(NO_NODE_HAS_LABEL, OTHER, "no node has {label}") \
     ROW(NODE_UNKNOWN, OTHER, "{node} is not in the fleet") \
     ROW(NODE_LACKS_LABEL, OTHER, "{node} does not have {key}={value}") \

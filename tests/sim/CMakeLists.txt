@@ -28,7 +28,7 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
-foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons)
+foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers)
     target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
 endforeach()
 

@@ -88,6 +88,10 @@ bool client_open_quietly(const char *directory, struct client *ret_client)
 
 void client_close(struct client *client)
 {
+    if (client->is_own_only)
+        print_notice("this node is a worker and knows only its own runs; for the rest, use a peer from "
+                     "`katydid members`");
+    client->is_own_only = false;
     if (client->directory && client->socket >= 0)
         close(client->socket);
     free(client->directory);
@@ -244,6 +248,7 @@ static bool next(struct client *client, struct control_reply *ret_reply)
         client->end_arena = client->arena;
         client->arena = (struct arena){0};
         client->end = reply;
+        client->is_own_only |= reply.is_own_only;
         client->is_ended = true;
     }
     if (reply.kind == CONTROL_REPLY_END)

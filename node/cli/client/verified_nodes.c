@@ -186,7 +186,7 @@ int nodes_check_unrestricted(const struct session *session)
     const struct authority_log_operator *operator_ = session->signer.operator_;
     if (!scope_is_unrestricted(&operator_->grants[operator_->grant_count - 1].scope))
         return print_failure("the key of %s is restricted, and only a key without restrictions may label, "
-                             "replace, restore or expel a node; "
+                             "replace, restore or expel a node, or change its role; "
                              "choose one from `katydid key list` with --operator FILE",
                              operator_->name);
     return sign_check(&session->signer, SCOPE_INVITE, NULL, NULL);

@@ -189,6 +189,27 @@ static void warn_unknown_nodes(const struct definition *definition, struct deman
         warn_unknown_node(definition->not_nodes[i], "excluding it has no effect", nodes);
 }
 
+// Warns if the job matches only workers, and either does not allow them or has no peer left to own it.
+static void warn_workers(const struct session *session, const struct definition *definition,
+                         const struct demand_nodes *nodes)
+{
+    struct definition widened = *definition;
+    char job[NAME_JOB_SIZE];
+    bool has_peer = false;
+    widened.workers = DEFINITION_WORKERS_YES;
+    name_join_job(definition->namespace_name, definition->name, job);
+    for (size_t i = 0; i < nodes->count; i++)
+        has_peer |= !nodes->members[i].is_worker;
+    if (definition->node[0] || !count_matching(session, &widened, nodes))
+        return;
+    if (!count_matching(session, definition, nodes))
+        print_notice("%s: matches only workers, so it will not run; add `workers: yes` (--workers)",
+                     name_short_job(job));
+    else if (!has_peer && definition_lets_any_peer_own(definition))
+        print_notice("%s: no peer is left to schedule it; promote a node with `katydid role NODE peer`",
+                     name_short_job(job));
+}
+
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
@@ -196,6 +217,7 @@ int demand_check_among(struct session *session, const struct definition *definit
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     warn_unknown_nodes(definition, nodes);
+    warn_workers(session, definition, nodes);
     if (definition->demand.count)
         RETURN_IF_ERROR(check_capacity(session, definition, nodes));
     return check_spread(definition, count_matching(session, definition, nodes));

@@ -51,7 +51,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     metrics->end_ms = answer->patience_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
-        if (request->local ? !is_own : !is_listed(api, node))
+        if (request->local || fleet_is_worker(api->fleet, &api->self->id) ? !is_own : !is_listed(api, node))
             continue;
         bool can_reply = is_own || is_reachable(fleet_state_of(api->fleet, &node->id));
         *APPEND(metrics->sources, metrics->source_count, metrics->source_capacity) =

@@ -9,11 +9,28 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
 
+// Returns true if this node can learn how the run with this cause ends, which a worker can only for a job
+// that is pinned to it.
+static bool can_follow(const struct api *api, const struct hash *cause, const char *job)
+{
+    const struct table_run_request *row =
+        table_find_run_request(&api->self->table, &(struct record_id){*cause});
+    char requested[NAME_JOB_SIZE] = "";
+    if (row)
+        name_join_job(row->body.namespace_name, row->body.name, requested);
+    return peer_query_may_ask(api->ingest, job[0] ? job : requested);
+}
+
 void api_wait(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct hash cause;
     if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
         answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
+        return;
+    }
+    if (!can_follow(api, &cause, request->job)) {
+        answer_last(api->answers, client, 5,
+                    "the run was requested, but a worker cannot follow it; run `katydid runs` on a peer");
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);

@@ -48,7 +48,8 @@ static struct control_reply watch_reply(const struct api *api, uint64_t dropped)
 static void send_lease(struct api *api, const struct node_id *id, uint32_t lease_ms)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id))
+    if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id) ||
+        fleet_is_worker(api->fleet, &api->self->id))
         return;
     message_watch_encode(lease_ms, &body);
     (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
@@ -72,6 +73,7 @@ static uint64_t fingerprint_of(const struct api *api, const struct directory_nod
                         fleet_may_own(api->fleet, &node->id),
                         fleet_trusts_clock(api->fleet, &node->id, 0),
                         node->is_revoked,
+                        node->is_worker,
                         member ? member->generation : 0,
                         member ? (uint64_t)member->storage << 8 | member->clone.ip_size : 0,
                         0};

@@ -391,15 +391,24 @@ static void find_unanswered(const struct api *api, uint64_t since_ms, struct fou
 // recover. For any other problem, the fix is to edit the job.
 static bool has_next_step(const char *problem)
 {
-    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,           REASON_SIGNER_REVOKED,
-                                             REASON_SIGNER_EXPIRED,        REASON_SIGNER_POSTDATED,
-                                             REASON_OWNER_TOO_OLD,         REASON_SEE_RUNS,
-                                             REASON_EARLIER_RUNS_UNKNOWN,  REASON_NODE_OFFLINE,
-                                             REASON_NODE_NOT_SEEN,         REASON_NODE_DRAINED,
-                                             REASON_NODE_DISK_FULL,        REASON_NODE_UNAVAILABLE,
-                                             REASON_NODE_CLOCK_UNTRUSTED,  REASON_NODE_UNREACHABLE,
-                                             REASON_GROUP_BLOCKED,         REASON_FAILED_ON_OFFLINE_NODE,
-                                             REASON_HEALTH_REPORTS_DROPPED};
+    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,
+                                             REASON_SIGNER_REVOKED,
+                                             REASON_SIGNER_EXPIRED,
+                                             REASON_SIGNER_POSTDATED,
+                                             REASON_OWNER_TOO_OLD,
+                                             REASON_SEE_RUNS,
+                                             REASON_EARLIER_RUNS_UNKNOWN,
+                                             REASON_NODE_OFFLINE,
+                                             REASON_NODE_NOT_SEEN,
+                                             REASON_NODE_DRAINED,
+                                             REASON_NODE_DISK_FULL,
+                                             REASON_NODE_UNAVAILABLE,
+                                             REASON_NODE_CLOCK_UNTRUSTED,
+                                             REASON_NODE_UNREACHABLE,
+                                             REASON_GROUP_BLOCKED,
+                                             REASON_FAILED_ON_OFFLINE_NODE,
+                                             REASON_HEALTH_REPORTS_DROPPED,
+                                             REASON_NO_PEER_ONLINE};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;
@@ -440,11 +449,12 @@ static void add_job_problem(const struct api *api, const struct job *job, const 
 // Reports unhealthy jobs (alerts/health_check.h). Those that failed come first.
 static void find_unhealthy(const struct api *api, uint64_t query, struct found *found)
 {
+    const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
     const struct job **others = NULL;
     size_t count = 0, capacity = 0;
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (!job->row)
+        if (!job->row || (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
             continue;
         const struct api_job_state state = api_job_state(api, job, query);
         const enum health_state health = state.health.summary.state;
@@ -495,6 +505,8 @@ static void find_own(const struct api *api, struct found *found)
         add_problem(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->confined == MEMBER_CONFINED_NO)
         add_problem(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
+    if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))
+        add_problem(found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_NO_PEER_ONLINE));
     if (discovery_has_failed(api->net))
         add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
 }

@@ -58,7 +58,7 @@ static void add_to_view(const struct groups *groups, const struct directory_node
         return;
     *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
     bool is_stalled = stall_of(fleet, &node->id) != MEMBER_STALL_NONE;
-    if (!is_counted || (is_stalled && view->has_healthy_owner))
+    if (!is_counted || node->is_worker || (is_stalled && view->has_healthy_owner))
         return;
     if (!is_stalled && !view->has_healthy_owner) // stalled nodes own groups only if there is no other node
         view->owner_count = 0;

@@ -54,8 +54,17 @@ static int64_t eligible_until_ms(const struct jobs *jobs, const struct job *job,
     const struct definition *definition = job->former               ? job->former
                                           : job->spec.runs_anywhere ? NULL
                                                                     : jobs_definition(jobs, job);
-    if (!definition || (definition_allows_name(definition, node->name) &&
-                        (node->serial || labels_cover(&node->labels, &definition->where))))
+    if (node->is_worker && !(definition && strcmp(definition->node, node->name) == 0)) {
+        // Peers claim every attempt that such a worker runs, but an earlier version may have been pinned to
+        // it
+        return definition && definition->nodes_since
+                   ? (int64_t)jobs->self->now_ms -
+                         (jobs->self->wall_ms - stamp_wall_ms(definition->nodes_since))
+                   : EVIDENCE_COMPLETE;
+    }
+    if (!definition || definition_lets_any_peer_own(definition) ||
+        (definition_allows_name(definition, node->name) &&
+         (node->serial || labels_cover(&node->labels, &definition->where))))
         return INT64_MAX;
     if (definition->version == 1)
         return EVIDENCE_COMPLETE;

@@ -54,11 +54,19 @@ static bool can_dispatch(const struct jobs *jobs, const struct job *job, const s
     return !attempts_is_event(key) || run_version_trigger_kind(jobs, job, key) != DEFINITION_MEMBER;
 }
 
+// Returns true if this node owns a job of workers that it cannot run itself, or that prefers some node.
+static bool hands_over(const struct jobs *jobs, const struct job *job)
+{
+    const struct definition *definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
+    return definition && definition_lets_any_peer_own(definition) &&
+           (definition->prefer[0] || !jobs_runs_on(jobs, job, &jobs->self->id));
+}
+
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt)
 {
     return !job->spec.is_per_node &&
-           (jobs_is_task(job, &key->target) || placement_find_request(jobs, key) ||
+           (jobs_is_task(job, &key->target) || placement_find_request(jobs, key) || hands_over(jobs, job) ||
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 

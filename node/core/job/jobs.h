@@ -430,6 +430,10 @@ const struct directory_node *jobs_next_node(const struct jobs *jobs, const struc
                                             const struct directory_node *last);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
+// Returns true if the node's role and the job's constraints let the node own the job. A worker owns only what
+// is bound to it. Any peer may own the other jobs of workers, and then hands their attempts over.
+bool jobs_admits_owner(const struct jobs_reach *reach, const struct directory_node *node);
+bool jobs_may_own(const struct jobs *jobs, const struct job *job, const struct node_id *id); // the same by id
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
 // Returns the tag (proto/record/member_records.h) of the time zone that the job's schedule uses, or 0 for
 // none or UTC.

@@ -180,6 +180,8 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
     const struct definition *definition = jobs_definition(jobs, job);
     struct explainer state = {.jobs = jobs, .job = job, .definition = definition};
     bool is_found = false;
+    if (!definition->node[0] && fleet_lacks_peer(jobs->fleet))
+        return reason_make(REASON_NO_PEER_ONLINE);
     if (is_zone_unknown(jobs, job))
         return reason_make(REASON_NO_NODE_KNOWS_ZONE, definition->zone);
     for (size_t i = 0; i < definition->where.count; i++)

@@ -38,7 +38,8 @@ enum owner_class {
     CLASS_LAST_ELIGIBLE = CLASS_STALLED,
     CLASS_REPLICA,
     CLASS_NO_ZONE,
-    CLASS_NO_DISK
+    CLASS_NO_DISK,
+    CLASS_UNRANKED // a worker, unless the job is pinned to it
 };
 
 static bool is_clock_good(const struct job *job, const struct owner_view_node *node)
@@ -51,13 +52,13 @@ static bool is_clock_good(const struct job *job, const struct owner_view_node *n
 }
 
 static enum owner_class class_of(const struct job *job, const struct jobs_reach *reach,
-                                 const struct owner_view_node *node)
+                                 const struct owner_view_node *node, bool is_eligible)
 {
     if (!node->can_store)
         return CLASS_NO_DISK;
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_NO_ZONE;
-    if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
+    if (!node->takes_work || !is_clock_good(job, node) || !is_eligible)
         return CLASS_REPLICA;
     if (node->stall)
         return node->stall == MEMBER_STALL_RECOVERING ? CLASS_RECOVERING : CLASS_STALLED;
@@ -70,21 +71,49 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
 
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)
 {
-    return class_of(job, reach, node) <= CLASS_LAST_ELIGIBLE;
+    return class_of(job, reach, node, jobs_reaches(reach, node->entry)) <= CLASS_LAST_ELIGIBLE;
+}
+
+struct ranking { // inputs shared by all candidates
+    const struct job *job;
+    struct jobs_reach reach;
+    bool has_worker; // a worker can run the job now, so a peer that cannot is still a useful owner
+};
+
+static struct ranking ranking_of(struct jobs *jobs, const struct job *job, const struct node_id *without,
+                                 size_t without_count)
+{
+    const struct owner_view *view = owner_view_get(jobs);
+    struct ranking ranking = {.job = job, .reach = jobs_reach_of(jobs, job)};
+    if (!ranking.reach.definition || !definition_lets_any_peer_own(ranking.reach.definition))
+        return ranking;
+    for (size_t i = 0; i < view->count && !ranking.has_worker; i++) {
+        const struct owner_view_node *node = &view->nodes[i];
+        ranking.has_worker = node->entry->is_worker && owner_may_run(job, &ranking.reach, node) &&
+                             !node_id_is_among(&node->rank.id, without, without_count);
+        jobs->self->effort.scores++;
+    }
+    return ranking;
 }
 
 struct candidate {
     enum owner_class class;
+    bool hands_over; // it would own the job without being able to run it
     bool is_preferred;
     struct rendezvous_place place;
 };
 
 // Builds a node's entry for ranking the job's possible owners. The rendezvous score is left unset, because it
 // is expensive and not always needed.
-static struct candidate candidate_of(const struct job *job, const struct jobs_reach *reach,
-                                     const struct owner_view_node *node)
+static struct candidate candidate_of(const struct ranking *ranking, const struct owner_view_node *node)
 {
-    return (struct candidate){.class = class_of(job, reach, node),
+    const struct jobs_reach *reach = &ranking->reach;
+    if (node->entry->is_worker && (ranking->job->spec.is_per_node || !jobs_admits_owner(reach, node->entry)))
+        return (struct candidate){.class = CLASS_UNRANKED};
+    const bool runs = jobs_reaches(reach, node->entry);
+    const bool hands_over = !runs && ranking->has_worker && jobs_admits_owner(reach, node->entry);
+    return (struct candidate){.class = class_of(ranking->job, reach, node, runs || hands_over),
+                              .hands_over = hands_over,
                               .is_preferred = jobs_prefers(reach, node->entry)};
 }
 
@@ -97,6 +126,8 @@ static bool comes_before(const struct candidate *left, const struct candidate *r
 {
     if (left->class != right->class)
         return left->class < right->class;
+    if (left->hands_over != right->hands_over)
+        return right->hands_over;
     if (left->is_preferred != right->is_preferred)
         return left->is_preferred;
     return rendezvous_compare(&left->place, &right->place) < 0;
@@ -116,15 +147,16 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
                 struct owner_rank *ret_rank)
 {
     const struct owner_view *view = owner_view_get(jobs);
-    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct ranking ranking = ranking_of(jobs, job, without, without_count);
     const struct hash key = job_hash_of(job->name, job->incarnation);
     struct first first = {0};
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
-        struct candidate candidate = candidate_of(job, &reach, node);
+        struct candidate candidate = candidate_of(&ranking, node);
         bool is_behind =
             first.count == OWNER_REPLICA_COUNT && candidate.class > first.items[first.count - 1].class;
-        if (is_behind || node_id_is_among(&node->rank.id, without, without_count))
+        if (is_behind || candidate.class == CLASS_UNRANKED ||
+            node_id_is_among(&node->rank.id, without, without_count))
             continue;
         candidate.place = rendezvous_draw(&key, &node->rank);
         jobs->self->effort.scores++;
@@ -143,15 +175,15 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
                          size_t count, enum owner_class worst)
 {
     const struct owner_view *view = owner_view_get(jobs);
-    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct ranking ranking = ranking_of(jobs, job, NULL, 0);
     const struct hash key = job_hash_of(job->name, job->incarnation);
     struct candidate own = {.class = CLASS_REPLICA};
     if (node) {
-        own = candidate_of(job, &reach, node);
+        own = candidate_of(&ranking, node);
         own.place = rendezvous_draw(&key, &node->rank);
     }
     for (size_t i = 0; i < view->count; i++) {
-        struct candidate other = candidate_of(job, &reach, &view->nodes[i]);
+        struct candidate other = candidate_of(&ranking, &view->nodes[i]);
         jobs->self->effort.scores++;
         if (other.class > MIN_OF(own.class, worst))
             continue;
@@ -169,15 +201,19 @@ bool owner_is_another(struct jobs *jobs, const struct job *job)
 
 bool owner_is_replica(struct jobs *jobs, const struct job *job)
 {
+    if (fleet_is_worker(jobs->fleet, &jobs->self->id))
+        return !job->spec.is_per_node && jobs_may_own(jobs, job, &jobs->self->id);
     return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK);
 }
 
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
 {
-    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const struct ranking ranking = ranking_of(jobs, job, NULL, 0);
     jobs->self->effort.scores++;
-    return owner_may_run(job, &reach, node) &&
-           (job->spec.is_per_node || !is_outranked(jobs, job, node, 1, CLASS_LAST_ELIGIBLE));
+    if (job->spec.is_per_node)
+        return owner_may_run(job, &ranking.reach, node);
+    return candidate_of(&ranking, node).class <= CLASS_LAST_ELIGIBLE &&
+           !is_outranked(jobs, job, node, 1, CLASS_LAST_ELIGIBLE);
 }
 
 bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)
@@ -185,8 +221,11 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const struct hash key = job_hash_of(job->name, job->incarnation);
     struct first first = {0};
+    if (fleet_is_worker(jobs->fleet, id))
+        return jobs_runs_on(jobs, job, id);
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
-        if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT || !jobs_reaches(&reach, node))
+        if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT || node->is_worker ||
+            !jobs_reaches(&reach, node))
             continue;
         struct rendezvous_node rank = {.id = node->id, .weight = node->weight};
         memcpy(rank.salt, node->salt, sizeof rank.salt);

@@ -5,6 +5,9 @@
 // (ownership/takeover.h). Until then the previous owner keeps the job, so no due time is lost in a planned
 // move. A job's preferred node ranks ahead of all equally eligible nodes. When it comes back online, though,
 // it must wait as long as any other node before it may own jobs again.
+//
+// A worker is ranked only for a job that is pinned to it. While a worker can run any other job, all peers are
+// eligible to own that job; those that can run it themselves rank first.
 #ifndef NODE_CORE_JOB_OWNER_RANKING_H
 #define NODE_CORE_JOB_OWNER_RANKING_H
 
@@ -61,7 +64,8 @@ bool owner_is_replica(struct jobs *jobs, const struct job *job);
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
 // Returns true if `node` is currently eligible to run the job.
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node);
-// Returns true if the node may hold records of the job, because it would be a replica if no node were dead.
+// Returns true if the node may hold records of the job, because it would be a replica if no node were dead,
+// or because it is a worker that runs the job.
 bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 
 // Returns true if the job does not need a clock, or the node's clock is trusted and accurate enough for it.

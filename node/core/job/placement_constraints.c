@@ -63,6 +63,22 @@ bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *n
            !(reach->definition && jobs_find_missing_feature(reach->fleet, reach->definition, &node->id));
 }
 
+bool jobs_admits_owner(const struct jobs_reach *reach, const struct directory_node *node)
+{
+    if (!reach->definition || !definition_lets_any_peer_own(reach->definition))
+        return jobs_reaches(reach, node);
+    return !node->is_worker && !node->is_revoked &&
+           !(reach->excluded && node_id_equal(reach->excluded, &node->id)) &&
+           !jobs_find_missing_feature(reach->fleet, reach->definition, &node->id);
+}
+
+bool jobs_may_own(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&jobs->self->directory, id);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    return node && jobs_admits_owner(&reach, node);
+}
+
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node)
 {
     const char *name = reach->definition ? reach->definition->prefer : "";

@@ -118,6 +118,8 @@ static bool allows_self(const struct subject *of, const struct definition *repla
                         ? !replaced->fanout.kind
                         : spread_task_of(target).number || node_id_equal(target, &self->id);
     const struct directory_node *node = directory_find(&self->directory, &self->id);
+    if (definition_lets_any_peer_own(replaced) && !jobs_runs_on(of->jobs, of->job, &self->id))
+        is_local = false; // this node only hands the attempt over
     return !is_local || (node && directory_node_is_selected(node, replaced));
 }
 

@@ -162,6 +162,10 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
         (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
     else if (uses->next >= invite->uses)
         (void)refuse_used(ingest, link, uses);
+    else if (fleet_is_worker(ingest->fleet, &ingest->self->id))
+        (void)refuse(ingest, link,
+                     "%s is a worker and admits no nodes; get a token from a peer with `katydid invite`",
+                     fleet_node_name(ingest->fleet, &ingest->self->id));
     else if (answer_is_leaving(ingest->answers))
         (void)refuse(ingest, link,
                      "%s is leaving the fleet; get a token from another node with `katydid invite`",

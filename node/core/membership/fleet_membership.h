@@ -120,8 +120,11 @@ uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
 uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id);
 
 // Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
-// that is UINT64_MAX. Returns their number.
+// that is UINT64_MAX. Workers are left out. Returns their number.
 size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity);
+bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id);
+// Returns true if this node is a worker and no peer is online.
+bool fleet_lacks_peer(const struct fleet *fleet);
 
 // --- display ---
 

@@ -19,6 +19,22 @@ bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id)
     return node && node->is_revoked;
 }
 
+bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&fleet->self->directory, id);
+    return node && node->is_worker;
+}
+
+bool fleet_lacks_peer(const struct fleet *fleet)
+{
+    if (!fleet_is_worker(fleet, &fleet->self->id))
+        return false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));)
+        if (!node->is_worker && fleet_is_counted(fleet, &node->id))
+            return false;
+    return true;
+}
+
 enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(fleet->gossip, id);
@@ -166,7 +182,7 @@ size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id 
     for (size_t i = 0; i < members->count && count < capacity; i++) {
         const struct members_node *member = members->nodes[i];
         if (!members_is_self(members, member) && members_is_live(member) &&
-            fleet->self->now_ms - member->state_ms < within_ms)
+            !fleet_is_worker(fleet, &member->id) && fleet->self->now_ms - member->state_ms < within_ms)
             ids[count++] = member->id;
     }
     return count;

@@ -225,7 +225,7 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
         return true;
     }
     if (!node_id_equal(from, &claim->epoch.node) || !node_id_equal(&claim->executor, &self->id) ||
-        !jobs_runs_on(takeovers->jobs, job, from) ||
+        !jobs_may_own(takeovers->jobs, job, from) ||
         self->now_ms < takeovers->fleet->returned_ms + EXECUTOR_AWAKE_MS)
         return true;
     if (is_ranked(takeovers, job, from))

@@ -127,7 +127,8 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
                            size_t count)
 {
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
-        job->takeover.peer_count >= count)
+        job->takeover.peer_count >= count ||
+        (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)))
         return;
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
         (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};

@@ -85,7 +85,7 @@ static struct job *find_job(const struct takeovers *takeovers, const struct take
 {
     struct job *job = jobs_find(takeovers->jobs, waiting->request.job);
     bool is_there = job && job->row && job->incarnation == waiting->request.incarnation;
-    return is_there && !job->spec.is_per_node && jobs_runs_on(takeovers->jobs, job, &waiting->from) ? job
+    return is_there && !job->spec.is_per_node && jobs_may_own(takeovers->jobs, job, &waiting->from) ? job
                                                                                                     : NULL;
 }
 

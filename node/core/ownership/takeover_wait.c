@@ -85,7 +85,9 @@ static bool relies_on(const struct takeovers *takeovers, const struct job *job, 
 static bool may_have_touched(const struct takeovers *takeovers, const struct job *job,
                              const struct node_id *id)
 {
-    return jobs_runs_on(takeovers->jobs, job, id) ||
+    if (fleet_is_worker(takeovers->fleet, id)) // it is queried only for the attempts that it was handed
+        return false;
+    return jobs_may_own(takeovers->jobs, job, id) ||
            (job->takeover.has_few_eligible && !jobs_definition(takeovers->jobs, job)->node[0]);
 }
 

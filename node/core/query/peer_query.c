@@ -74,6 +74,22 @@ static bool has_only_copies(const struct ingest *ingest, const struct job *job,
     return !rank.none_eligible;
 }
 
+// Returns false if node `id` is a worker that does not run the job `name` ("" for all jobs).
+static bool is_concerned(const struct ingest *ingest, const char *name, const struct node_id *id)
+{
+    const struct job *job =
+        name[0] && fleet_is_worker(ingest->fleet, id) ? jobs_find(ingest->jobs, name) : NULL;
+    return !job || !job->row || jobs_runs_on(ingest->jobs, job, id);
+}
+
+bool peer_query_may_ask(const struct ingest *ingest, const char *name)
+{
+    if (!fleet_is_worker(ingest->fleet, &ingest->self->id))
+        return true;
+    const struct job *job = jobs_find(ingest->jobs, name);
+    return job && job->row && owner_is_replica(ingest->jobs, job);
+}
+
 // Returns true if the unreachable node may store records that the query needs, so that the answer may be
 // incomplete. For a query about one job, this is the case if the node may have been one of the job's
 // replicas. Nodes that were dropped from the gossip member list are ignored.
@@ -81,7 +97,7 @@ static bool may_know_more(const struct ingest *ingest, const char *name, const s
 {
     const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
     const struct members_node *member = gossip_find(ingest->fleet->gossip, id);
-    if (!member)
+    if (!member || !is_concerned(ingest, name, id))
         return false;
     return !job || !job->row || job->spec.is_per_node ||
            (owner_may_store(ingest->jobs, job, id) && !has_only_copies(ingest, job, member));
@@ -135,11 +151,16 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
 {
     struct answers *answers = ingest->answers;
     size_t sent = 0;
+    if (!peer_query_may_ask(ingest, message->job[0] ? message->job : answer->job)) {
+        answer->is_own_only = true;
+        return 0;
+    }
     buffer_clear(&answer->request);
     message_query_encode(message, &answer->request);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
         if (node_id_equal(&node->id, &ingest->self->id) || node->is_revoked || state == FLEET_LEFT ||
+            !is_concerned(ingest, answer->job, &node->id) ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;
         if (state == FLEET_DEAD || state == FLEET_UNHEARD) {

@@ -81,4 +81,8 @@ void peer_query_preflight_done(struct ingest *ingest, const struct frame *frame)
 bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row);
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed);
 
+// Returns true if this node may query others about the job `name` ("" for all jobs). A worker may only if the
+// job is pinned to it, and otherwise answers from its own disk.
+bool peer_query_may_ask(const struct ingest *ingest, const char *name);
+
 #endif

@@ -178,7 +178,8 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
             answer->is_truncated ? "too many runs in one millisecond to list; query one job at a time" : "",
         .next_ms = answer->next_ms,
         .history_end = end.packed,
-        .complete = count == 0 && !answer->is_truncated,
+        .complete = count == 0 && !answer->is_truncated && !answer->is_own_only,
+        .is_own_only = answer->is_own_only,
         .unreachable = names,
         .unreachable_count = count};
     answer_reply(answers, answer->client, &reply);

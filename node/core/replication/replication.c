@@ -72,7 +72,8 @@ static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_
     for (size_t i = 0; i < job_count; i++) {
         const struct job *job = jobs_find(ledger->jobs, jobs[i]);
         struct owner_rank rank = {0};
-        if (job && job->row && !node_id_is_zero(&job->ownership.promised.node))
+        if (job && job->row && !node_id_is_zero(&job->ownership.promised.node) &&
+            !fleet_is_worker(ledger->fleet, &job->ownership.promised.node))
             (void)replication_add_holder(ledger, &job->ownership.promised.node, holders, &count);
         if (replication_find_replicas(ledger, jobs[i], &rank) && is_written)
             anti_entropy_written(ledger, jobs[i], &rank);

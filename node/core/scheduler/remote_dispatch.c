@@ -173,7 +173,8 @@ static void close_unplaced(struct schedule *schedule, struct job *job, const str
 bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     struct node_id node;
-    if (pending->is_placed || !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
+    if ((pending->is_placed && jobs_runs_on(schedule->jobs, job, &schedule->self->id)) ||
+        !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
         return false;
     if (!remote_dispatch_choose_executor(schedule, job, (struct placement_request){.key = &pending->key},
                                          &node))

@@ -346,7 +346,8 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
     while (at < job->pending.count && job->pending.items[at].entry != entry)
         at++;
     assert(at < job->pending.count);
-    if (!schedule_may_start(schedule, job) || job->pending.items[at].start_ms > schedule->self->wall_ms) {
+    if (!schedule_may_start(schedule, job) || !jobs_runs_on(schedule->jobs, job, &schedule->self->id) ||
+        job->pending.items[at].start_ms > schedule->self->wall_ms) {
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
         bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at]);

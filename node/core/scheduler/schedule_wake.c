@@ -18,19 +18,24 @@
 #include "proto/base/timer_heap.h"
 #include "proto/record/definition.h"
 
-bool schedule_can_run(const struct schedule *schedule, const struct job *job)
+// Returns true if neither the job nor the state of this node keeps the job from being scheduled here.
+static bool is_able(const struct schedule *schedule, const struct job *job)
 {
     return job->row && !job->spec.is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
            schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
-           !schedule->self->is_stopping && jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
-           owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
+           !schedule->self->is_stopping && owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
            owner_knows_zone(schedule->jobs, job, &schedule->self->id);
+}
+
+bool schedule_can_run(const struct schedule *schedule, const struct job *job)
+{
+    return is_able(schedule, job) && jobs_runs_on(schedule->jobs, job, &schedule->self->id);
 }
 
 bool schedule_can_claim(const struct schedule *schedule, const struct job *job)
 {
     return job->ownership.role == OWNER_STATE_OWNER && (!job->breaker || job->breaker->is_read) &&
-           schedule_can_run(schedule, job);
+           is_able(schedule, job) && jobs_may_own(schedule->jobs, job, &schedule->self->id);
 }
 
 bool schedule_may_start(const struct schedule *schedule, const struct job *job)

@@ -78,7 +78,7 @@ size_t relay_rank(const struct net *net, const struct node_id *node, struct node
     for (size_t i = 0; i < members->count; i++) {
         const struct node_id *id = &members->nodes[i]->id;
         if (!node_id_equal(id, &net->self->id) && !node_id_equal(id, node) &&
-            fleet_is_counted(net->fleet, id))
+            fleet_is_counted(net->fleet, id) && !fleet_is_worker(net->fleet, id))
             candidates[count++] = describe(net, id, node);
     }
     qsort(candidates, count, sizeof *candidates, compare_candidates);
@@ -215,6 +215,6 @@ void relay_forward(struct net *net, const struct node_id *from, const struct mes
                    struct bytes body)
 {
     if (node_id_equal(&message->from, from) && !node_id_equal(&message->to, from) &&
-        fleet_is_counted(net->fleet, &message->to))
+        fleet_is_counted(net->fleet, &message->to) && !fleet_is_worker(net->fleet, &net->self->id))
         send_direct(net, &message->to, message->kind, body);
 }

@@ -4,6 +4,7 @@
 
 // JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
+const char *const reply_json_member_roles[] = {"peer", "worker"};
 static const char *const PATHS[] = {"unknown", "direct", "outbound_only", "relayed", "unreachable"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
@@ -71,6 +72,7 @@ static void describe_member(struct object out, const void *item)
     const struct control_member *member = item;
     object_id(out, "id", &member->node, sizeof member->node);
     object_text(out, "name", member->name);
+    object_enum(out, "role", OBJECT_WORDS(reply_json_member_roles), member->is_worker);
     object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), member->state);
     object_text_or_null(out, "address", member->address);
     object_enum(out, "path", OBJECT_WORDS(PATHS), member->path);

@@ -10,6 +10,7 @@
 #include "proto/local/control_protocol.h"
 
 extern const char *const reply_json_member_states[CONTROL_UNCONFIRMED + 1]; // indexed by enum control_state
+extern const char *const reply_json_member_roles[2]; // indexed by control_member.is_worker
 
 // Returns the JSON name of a kind of reply, such as "run", "member" or "end".
 const char *reply_json_name(enum control_reply_kind kind);

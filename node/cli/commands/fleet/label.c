@@ -1,5 +1,5 @@
-// the `label` command: changes a node's labels and reports which jobs can now run on that node and which no
-// longer can.
+// the `label` and `role` commands: change a node's labels or role, and report which jobs can now run on that
+// node and which no longer can.
 #include <string.h>
 
 #include "node/cli/client/verified_nodes.h"
@@ -75,18 +75,18 @@ static void print_labels(const struct command_line *line, const char *name, cons
         print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
 }
 
-struct relabel { // a node and its new labels
+struct relabel { // a node and its new record
     const struct directory_node *node;
-    const struct labels *after;
+    const struct node_record *after;
 };
 
 static int report_job(void *context, const struct job_view *view)
 {
     const struct relabel *relabel = context;
     const struct definition *definition = &view->signed_.definition;
-    bool fits = labels_cover(relabel->after, &definition->where);
-    if (fits != labels_cover(&relabel->node->labels, &definition->where) &&
-        definition_allows_name(definition, relabel->node->name))
+    const struct node_record *after = relabel->after;
+    bool fits = definition_selects(definition, after->name, &after->labels, after->is_worker);
+    if (fits != directory_node_is_selected(relabel->node, definition))
         print_notice("%s may %s", name_short_job(view->job), fits ? "run there now" : "no longer run there");
     return COMMAND_DONE;
 }
@@ -108,5 +108,42 @@ int commands_label(const struct command_line *line)
     nodes_sign(&session, &record, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
     print_labels(line, node->name, &labels);
-    return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &labels});
+    return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});
+}
+
+static bool has_other_peer(const struct directory *directory, const struct directory_node *node)
+{
+    for (const struct directory_node *other = NULL; (other = directory_next(directory, other));)
+        if (other != node && !other->is_worker && !other->is_revoked)
+            return true;
+    return false;
+}
+
+int commands_role(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    const char *role = command_line_argument(line, 1);
+    const bool is_worker = strcmp(role, "worker") == 0;
+    const struct directory_node *node;
+    if (!is_worker && strcmp(role, "peer") != 0)
+        return print_usage("%s: expected peer or worker", role);
+    RETURN_IF_ERROR(nodes_open(line, &session));
+    RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
+    if (node->is_revoked)
+        return print_failure("%s was expelled", node->name);
+    RETURN_IF_ERROR(nodes_check_unrestricted(&session));
+    if (is_worker && !has_other_peer(&session.directory, node))
+        return print_failure("%s is the only peer, and a fleet needs one; promote another node first",
+                             node->name);
+    struct node_record record = nodes_record(&session, node);
+    record.is_worker = is_worker;
+    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role));
+    else
+        print_line("%s is a %s now", node->name, role);
+    if (is_worker && !node->is_worker)
+        print_notice("the history and output that %s stored as a peer stay on its disk", node->name);
+    return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});
 }

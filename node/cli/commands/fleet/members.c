@@ -61,6 +61,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     }
     grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
     grid_add_colour(grid, reply_json_member_states[member->state], COLOURS[member->state]);
+    grid_add(grid, reply_json_member_roles[member->is_worker]);
     grid_add(grid, member->address[0] ? member->address : "-");
     grid_add(grid, describe_path(member).text);
     grid_add(grid, labels[0] ? labels : "-");
@@ -84,8 +85,8 @@ static int print_documents(struct client *client)
 
 static int print_table(struct client *client, bool is_all)
 {
-    static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "PATH", "~LABELS",
-                                           "?CLOCK", "?VERSION", "?CONFINED", ""};
+    static const char *const HEADINGS[] = {"NAME",    "STATE",  "ROLE",     "ADDRESS",   "PATH",
+                                           "~LABELS", "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
     CLEANUP(grid_deinit) struct grid grid = {0};
     RETURN_IF_ERROR(client_query_self(client, &reply));

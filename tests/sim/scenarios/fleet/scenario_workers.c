@@ -1,0 +1,296 @@
+// scenario_workers.c - three peers and three workers: who owns, runs and stores which jobs.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "proto/reason/reason.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+enum { PEER_COUNT = 3, NODE_COUNT = 6, PEERS = 007, WORKERS = 070 };
+
+static const struct label NUMBER_4 = {"number", "4"}, NUMBER_5 = {"number", "5"};
+
+static struct sim *begin(uint64_t seed)
+{
+    struct sim *sim =
+        scenario_begin_with_workers(seed, PEER_COUNT, NODE_COUNT - PEER_COUNT, "2026-09-22 10:00:00");
+    sim->check->is_strict = true;
+    return sim;
+}
+
+static void define(struct sim *sim, struct sim_job job)
+{
+    job.workers = DEFINITION_WORKERS_YES;
+    job.work[0] = job.work[0] ? job.work[0] : "for=500";
+    scenario_define(sim->nodes[0], &job);
+}
+
+// Returns how often the job has started on the nodes in `mask`, in which bit i stands for node i.
+static size_t starts_on(const struct sim *sim, const char *name, unsigned mask)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        count += strcmp(name_short_job(start->job), name) == 0 && (mask >> start->node & 1);
+    }
+    return count;
+}
+
+// Returns the nodes that signed the history records on the disk of `node`, as a mask.
+static unsigned signers_on(const struct sim_node *node)
+{
+    unsigned mask = 0;
+    sqlite3_stmt *statement;
+    assert_int_equal(
+        sqlite3_prepare_v2(node->disk.database.handle, "SELECT envelope FROM ledger", -1, &statement, NULL),
+        SQLITE_OK);
+    while (sqlite3_step(statement) == SQLITE_ROW) {
+        struct envelope envelope;
+        const void *data = sqlite3_column_blob(statement, 0);
+        assert_int_equal(
+            envelope_parse(bytes_of(data, (size_t)sqlite3_column_bytes(statement, 0)), &envelope), 0);
+        for (size_t i = 0; i < NODE_COUNT; i++)
+            mask |= (unsigned)node_id_equal(&envelope.signer, &node->sim->nodes[i]->identity->id) << i;
+    }
+    sqlite3_finalize(statement);
+    return mask;
+}
+
+static void find_code(const struct control_reply *reply, void *context)
+{
+    enum reason_code *wanted = context;
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
+        if (*wanted && reason_find(reply->is.status.problems[i], *wanted))
+            *wanted = REASON_NONE;
+}
+
+static bool reports(struct sim_node *node, enum reason_code code)
+{
+    scenario_request(node, &(struct control_request){.kind = CONTROL_STATUS, .local = true}, find_code,
+                     &code);
+    return code == REASON_NONE;
+}
+
+static void workers_run_and_store_only_what_is_meant_for_them(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "plain", .every_ms = MINUTES(1), .work = {"say=100"}});
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "peers", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "forgot", .every_ms = MINUTES(1), .where = {&NUMBER_4, 1}});
+    define(sim,
+           (struct sim_job){.name = "pinned", .every_ms = MINUTES(1), .node = "n4", .work = {"say=100"}});
+    define(sim, (struct sim_job){.name = "all", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL});
+    define(sim, (struct sim_job){
+                    .name = "handed", .every_ms = MINUTES(1), .where = {&NUMBER_5, 1}, .work = {"say=100"}});
+    scenario_until(sim, "2026-09-22 10:03:30");
+    assert_int_equal(starts_on(sim, "plain", PEERS), 3);
+    assert_int_equal(starts_on(sim, "peers", PEERS), 9);
+    assert_int_equal(starts_on(sim, "plain", WORKERS) + starts_on(sim, "peers", WORKERS), 0);
+    assert_int_equal(scenario_starts(sim, "forgot"), 0);
+    assert_true(reports(sim->nodes[0], REASON_WORKERS_NOT_ALLOWED));
+    assert_int_equal(starts_on(sim, "pinned", 1 << 3), 3);
+    assert_int_equal(starts_on(sim, "all", PEERS | WORKERS), 18);
+    assert_int_equal(starts_on(sim, "handed", 1 << 4), 3);
+    assert_ptr_equal(scenario_owner(sim, "pinned"), sim->nodes[3]);
+    assert_true(scenario_owner(sim, "handed")->index < PEER_COUNT);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        assert_int_equal(signers_on(sim->nodes[i]), i < PEER_COUNT ? PEERS | WORKERS : 1U << i);
+    for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
+        assert_false(reports(sim->nodes[i], REASON_WORKERS_NOT_ALLOWED));
+    scenario_all(sim->nodes[1], "pinned", LEDGER_OK);
+    scenario_all(sim->nodes[1], "handed", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void isolated_worker_fires_its_own_tasks_and_reports_later(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "plain", .every_ms = MINUTES(1)});
+    define(sim, (struct sim_job){.name = "pinned", .every_ms = MINUTES(1), .node = "n4"});
+    define(sim, (struct sim_job){.name = "all", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL});
+    define(sim, (struct sim_job){.name = "handed", .every_ms = MINUTES(1), .where = {&NUMBER_4, 1}});
+    scenario_until(sim, "2026-09-22 10:01:10");
+    scenario_partition(sim, PEERS, WORKERS);
+    scenario_until(sim, "2026-09-22 10:04:10");
+    assert_int_equal(starts_on(sim, "pinned", WORKERS), 4);
+    assert_int_equal(starts_on(sim, "all", WORKERS), 12);
+    assert_int_equal(scenario_starts(sim, "handed"), 1);
+    assert_int_equal(scenario_starts(sim, "plain"), 4);
+    assert_true(reports(sim->nodes[3], REASON_NO_PEER_ONLINE));
+    assert_false(reports(sim->nodes[0], REASON_NO_PEER_ONLINE));
+    sim_net_heal(sim);
+    scenario_until(sim, "2026-09-22 10:05:40");
+    assert_int_equal(scenario_starts(sim, "handed"), 3); // the last due time that it missed is caught up
+    for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
+        assert_int_equal(signers_on(sim->nodes[i]) & WORKERS, 1U << i);
+    scenario_all(sim->nodes[1], "pinned", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void run_on_a_worker_survives_its_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    define(sim, (struct sim_job){.name = "handed",
+                                 .every_ms = MINUTES(2),
+                                 .where = {&NUMBER_4, 1},
+                                 .retry_times = 1,
+                                 .work = {"for=40000", "fails=1"}});
+    scenario_until(sim, "2026-09-22 10:02:05");
+    sim_node_power_cut(scenario_owner(sim, "handed"));
+    scenario_until(sim, "2026-09-22 10:05:50");
+    struct sim_node *owner = scenario_owner(sim, "handed");
+    assert_true(owner->index < PEER_COUNT);
+    assert_int_equal(starts_on(sim, "handed", 1 << 3), 4);
+    assert_false(reports(owner, REASON_FINDING_JOB_FAILED));
+    assert_false(reports(owner, REASON_FINDING_RECORDS_IGNORED));
+    scenario_end(sim);
+}
+
+static void run_moves_when_its_worker_dies(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(4);
+    define(sim,
+           (struct sim_job){.name = "roams", .every_ms = MINUTES(5), .prefer = "n5", .work = {"for=30000"}});
+    define(sim, (struct sim_job){
+                    .name = "stays", .every_ms = MINUTES(5), .where = {&NUMBER_5, 1}, .work = {"for=30000"}});
+    scenario_until(sim, "2026-09-22 10:05:10");
+    assert_int_equal(starts_on(sim, "roams", 1 << 4), 1);
+    sim_node_power_cut(sim->nodes[4]);
+    scenario_until(sim, "2026-09-22 10:07:00");
+    assert_int_equal(scenario_starts(sim, "roams"), 2);
+    assert_int_equal(scenario_starts(sim, "stays"), 1);
+    sim_node_switch_on(sim->nodes[4]);
+    scenario_until(sim, "2026-09-22 10:09:00");
+    assert_int_equal(starts_on(sim, "stays", 1 << 4), 2);
+    scenario_all(sim->nodes[0], "roams", LEDGER_OK);
+    scenario_all(sim->nodes[0], "stays", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void fan_outs_dependencies_and_manual_runs_reach_workers(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"main/each", "main/shards", "main/roll", "main/pinned"};
+    static const char *const downstream[] = {"after-each", "after-shards", "after-roll", "after-pinned"};
+    static struct definition_trigger after[COUNT_OF(names)];
+    struct sim *sim = begin(5);
+    const struct sim_job base = {.every_ms = MINUTES(2), .where = {&NUMBER_4, 1}};
+    struct sim_job each = base, shards = base, roll = base;
+    each.name = "each";
+    each.spread = DEFINITION_SPREAD_ALL;
+    shards.name = "shards";
+    shards.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 3};
+    roll.name = "roll";
+    roll.parts = (struct spread){.kind = SPREAD_ROLLING, .batch_count = 1};
+    define(sim, each);
+    define(sim, shards);
+    define(sim, roll);
+    define(sim, (struct sim_job){.name = "pinned", .every_ms = MINUTES(2), .node = "n6"});
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        after[i] = (struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = &names[i], .job_count = 1};
+        define(sim,
+               i % 2 ? (struct sim_job){.name = downstream[i], .waits = &after[i], .node = "n5"}
+                     : (struct sim_job){.name = downstream[i], .waits = &after[i], .where = {&NUMBER_5, 1}});
+    }
+    scenario_until(sim, "2026-09-22 10:02:50");
+    assert_int_equal(starts_on(sim, "shards", 1 << 3), 3);
+    assert_int_equal(starts_on(sim, "roll", 1 << 3), 1);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        assert_int_equal(starts_on(sim, downstream[i], 1 << 4), 1);
+    scenario_run_now(sim->nodes[1], "shards");
+    scenario_run_now(sim->nodes[1], "pinned");
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(starts_on(sim, "shards", 1 << 3), 6);
+    assert_int_equal(starts_on(sim, "after-pinned", 1 << 4), 2);
+    scenario_end(sim);
+}
+
+static void peer_grants_the_permits_of_workers(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(6);
+    define(sim, (struct sim_job){.name = "all",
+                                 .every_ms = MINUTES(2),
+                                 .spread = DEFINITION_SPREAD_ALL,
+                                 .group = {"uplink", 1, ""},
+                                 .work = {"for=5000"}});
+    scenario_until(sim, "2026-09-22 10:02:08");
+    assert_int_equal(scenario_starts(sim, "all"), 2);
+    scenario_until(sim, "2026-09-22 10:02:50");
+    assert_int_equal(scenario_starts(sim, "all"), NODE_COUNT);
+    scenario_partition(sim, PEERS, WORKERS);
+    scenario_until(sim, "2026-09-22 10:04:50");
+    assert_int_equal(starts_on(sim, "all", WORKERS), 3);
+    sim_net_heal(sim);
+    scenario_until(sim, "2026-09-22 10:05:55");
+    assert_int_equal(starts_on(sim, "all", WORKERS), 6);
+    scenario_end(sim);
+}
+
+static void edits_move_a_job_between_workers_and_peers(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(7);
+    const struct sim_job versions[] = {
+        {.node = "n4"}, {.where = {&NUMBER_5, 1}}, {.node = "n6"}, {.node = "n4"}, {.node = "n1"}};
+    const unsigned nodes[] = {3, 4, 5, 3, 0};
+    scenario_until(sim, "2026-09-22 10:00:30");
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
+        struct sim_job job = versions[i];
+        const size_t before = starts_on(sim, "moves", 1U << nodes[i]);
+        job.name = "moves";
+        job.every_ms = MINUTES(1);
+        job.nodes_since_ms = i ? sim_wall_ms(sim) : 0;
+        define(sim, job);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(starts_on(sim, "moves", 1U << nodes[i]), before + 1);
+        assert_int_equal(scenario_starts(sim, "moves"), i + 1);
+    }
+    scenario_all(sim->nodes[1], "moves", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void idle_fleet_sends_nothing_over_links(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(8);
+    define(sim, (struct sim_job){.name = "pinned", .every_ms = HOURS(1), .node = "n4"});
+    define(sim, (struct sim_job){.name = "all", .every_ms = HOURS(1), .spread = DEFINITION_SPREAD_ALL});
+    define(sim, (struct sim_job){.name = "handed", .every_ms = HOURS(1), .where = {&NUMBER_5, 1}});
+    scenario_run_now(sim->nodes[0], "pinned");
+    scenario_run_now(sim->nodes[0], "all");
+    scenario_run_now(sim->nodes[0], "handed");
+    sim_run(sim, SECONDS(20));
+    sim_node_kill_network(sim->nodes[4]); // starts a round of anti-entropy
+    sim_run(sim, MINUTES(10));
+    const uint64_t bytes = sim->net->stream_bytes;
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(sim->net->stream_bytes, bytes);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        assert_int_equal(sim->nodes[i]->core->self.rejected, 0);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(workers_run_and_store_only_what_is_meant_for_them),
+        cmocka_unit_test(isolated_worker_fires_its_own_tasks_and_reports_later),
+        cmocka_unit_test(run_on_a_worker_survives_its_owner),
+        cmocka_unit_test(run_moves_when_its_worker_dies),
+        cmocka_unit_test(fan_outs_dependencies_and_manual_runs_reach_workers),
+        cmocka_unit_test(peer_grants_the_permits_of_workers),
+        cmocka_unit_test(edits_move_a_job_between_workers_and_peers),
+        cmocka_unit_test(idle_fleet_sends_nothing_over_links),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
