@@ -21,6 +21,7 @@ struct signer_statement signer_statement_of(const struct event_row *row)
         .written_ms = written_ms,
         .is_for_other_node = is_result && is_bound && !node_id_equal(&of->target, &row->signer),
         .is_summary = row_is_summary(row),
+        .is_for_task = !node_id_is_zero(&of->target),
         .is_attempt_result = is_attempt_result,
         .is_attempt_success =
             is_attempt_result && (row_status(row) == LEDGER_OK || row->is.result.values.size),
@@ -43,9 +44,10 @@ static bool has_say(const void *context, const char *name, const struct labels *
     if (definition->node[0] || !definition_allows_workers(definition))
         return is_selected;
     const bool is_owned_by_peer = definition_lets_any_peer_own(definition);
+    const bool is_summary = statement->is_summary || (definition->fanout.kind && !statement->is_for_task);
     if (is_worker)
-        return is_selected && !statement->is_summary && (statement->is_attempt_result || !is_owned_by_peer);
-    return is_selected || statement->is_summary || (is_owned_by_peer && !statement->is_attempt_success);
+        return is_selected && !is_summary && (statement->is_attempt_result || !is_owned_by_peer);
+    return is_selected || is_summary || (is_owned_by_peer && !statement->is_attempt_success);
 }
 
 static enum signer_verdict judge_selection(const struct signer_statement *statement,

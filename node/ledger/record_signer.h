@@ -41,6 +41,7 @@ struct signer_statement { // the parts of a record that the rule reads
     int64_t began_ms, written_ms;
     bool is_for_other_node; // the result of a task that is bound to another node than the signer
     bool is_summary;
+    bool is_for_task;        // about one task of a fan-out, not about the whole run
     bool is_attempt_result;  // a result other than a summary
     bool is_attempt_success; // such a result that is ok or has step values
     bool is_open_to_all;     // a bystander may write such a record

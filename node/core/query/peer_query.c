@@ -155,6 +155,11 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
         answer->is_own_only = true;
         return 0;
     }
+    const bool is_about_state = message->type == MESSAGE_QUERY_STATUS ||
+                                message->type == MESSAGE_QUERY_QUEUE ||
+                                message->type == MESSAGE_QUERY_PREFLIGHT;
+    if (is_about_state && fleet_is_worker(ingest->fleet, &ingest->self->id))
+        return 0; // the job is pinned to this node, which knows its state best
     buffer_clear(&answer->request);
     message_query_encode(message, &answer->request);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {

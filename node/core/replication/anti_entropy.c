@@ -41,7 +41,7 @@ static void add_job(struct ledger *ledger, const char *name)
     memcpy(job.name, name, strlen(name) + 1);
     for (size_t i = 0; i < rank.count && !ledger->fleet->clone.is_passive; i++)
         if (!node_id_equal(&rank.nodes[i], &ledger->self->id) &&
-            fleet_can_store(ledger->fleet, &rank.nodes[i]))
+            fleet_can_store(ledger->fleet, &rank.nodes[i]) && !fleet_is_worker(ledger->fleet, &rank.nodes[i]))
             job.replicas[job.replica_count++] = rank.nodes[i];
     // The inactive copy of a cloned node syncs only with the active copy, which has the same node id.
     if (ledger->fleet->clone.is_passive)

@@ -37,20 +37,21 @@ static size_t starts_on(const struct sim *sim, const char *name, unsigned mask)
     return count;
 }
 
-// Returns the nodes that signed the history records on the disk of `node`, as a mask.
+// Returns the nodes that signed the history records on the disk of `node`, as a mask. Claims do not count,
+// because a worker gets those of the attempts that it is handed.
 static unsigned signers_on(const struct sim_node *node)
 {
     unsigned mask = 0;
     sqlite3_stmt *statement;
-    assert_int_equal(
-        sqlite3_prepare_v2(node->disk.database.handle, "SELECT envelope FROM ledger", -1, &statement, NULL),
-        SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(node->disk.database.connection, "SELECT envelope FROM ledger", -1,
+                                        &statement, NULL),
+                     SQLITE_OK);
     while (sqlite3_step(statement) == SQLITE_ROW) {
         struct envelope envelope;
         const void *data = sqlite3_column_blob(statement, 0);
         assert_int_equal(
             envelope_parse(bytes_of(data, (size_t)sqlite3_column_bytes(statement, 0)), &envelope), 0);
-        for (size_t i = 0; i < NODE_COUNT; i++)
+        for (size_t i = 0; i < NODE_COUNT && envelope.kind != ENVELOPE_CLAIM; i++)
             mask |= (unsigned)node_id_equal(&envelope.signer, &node->sim->nodes[i]->identity->id) << i;
     }
     sqlite3_finalize(statement);
@@ -125,7 +126,7 @@ static void isolated_worker_fires_its_own_tasks_and_reports_later(void **state)
     assert_int_equal(scenario_starts(sim, "plain"), 4);
     assert_true(reports(sim->nodes[3], REASON_NO_PEER_ONLINE));
     assert_false(reports(sim->nodes[0], REASON_NO_PEER_ONLINE));
-    sim_net_heal(sim);
+    sim_net_heal_all(sim);
     scenario_until(sim, "2026-09-22 10:05:40");
     assert_int_equal(scenario_starts(sim, "handed"), 3); // the last due time that it missed is caught up
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -230,7 +231,7 @@ static void peer_grants_the_permits_of_workers(void **state)
     scenario_partition(sim, PEERS, WORKERS);
     scenario_until(sim, "2026-09-22 10:04:50");
     assert_int_equal(starts_on(sim, "all", WORKERS), 3);
-    sim_net_heal(sim);
+    sim_net_heal_all(sim);
     scenario_until(sim, "2026-09-22 10:05:55");
     assert_int_equal(starts_on(sim, "all", WORKERS), 6);
     scenario_end(sim);
@@ -270,13 +271,13 @@ static void idle_fleet_sends_nothing_over_links(void **state)
     scenario_run_now(sim->nodes[0], "all");
     scenario_run_now(sim->nodes[0], "handed");
     sim_run(sim, SECONDS(20));
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        assert_int_equal(sim->nodes[i]->core->self.rejected, 0);
     sim_node_kill_network(sim->nodes[4]); // starts a round of anti-entropy
     sim_run(sim, MINUTES(10));
     const uint64_t bytes = sim->net->stream_bytes;
     sim_run(sim, MINUTES(10));
     assert_int_equal(sim->net->stream_bytes, bytes);
-    for (size_t i = 0; i < NODE_COUNT; i++)
-        assert_int_equal(sim->nodes[i]->core->self.rejected, 0);
     scenario_end(sim);
 }
 

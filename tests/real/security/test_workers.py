@@ -1,0 +1,60 @@
+# test_workers.py - the worker role with real agents, by the commands of docs/workers.md.
+import os
+import shlex
+
+import fleet
+import fleet_case
+
+
+def documented(beginning):
+    """Returns the arguments of the guide's command that begins so, for the user who runs the tests."""
+    with open(os.path.join(fleet.ROOT, "docs", "workers.md"), encoding="utf-8") as file:
+        line = next(line for line in file if line.startswith(f"katydid {beginning}"))
+    return shlex.split(line.split("|")[0].replace("--user nobody", shlex.join(fleet.USER)))[1:]
+
+
+class Workers(fleet_case.FleetCase):
+    def roles(self, node):
+        return {row["name"]: row["role"] for row in node.ask("members")["items"] if row["state"] == "alive"}
+
+    def test_guide(self):
+        peer = self.fleet.first_node("peer1")
+        kiosk = self.fleet.join("kiosk1", peer, *documented("invite --worker")[1:])
+        for node in (peer, kiosk):
+            fleet.wait_until(lambda: self.roles(node) == {"peer1": "peer", "kiosk1": "worker"}, 60, "the nodes see each other")
+        self.assertRegex(peer.run("members").stdout, r"kiosk1 +alive +worker")
+
+        for job in ("screen", "disk", "probe"):
+            peer.run(*documented(f"add {job}"))
+            peer.run("run", job, "--wait")
+            self.assertEqual({row["node"] for row in peer.runs(job) if row["node"]}, {"kiosk1"})
+        self.assertEqual(peer.run("export").stdout.count("workers: yes"), 3)
+        self.assertIn("owned by peer1", peer.run("owner", "probe").stdout)
+        self.assertIn("load average", peer.run("logs", "screen").stdout)
+
+        peer.add("private", "--every", "30d", "--", "echo", "for peers only")
+        peer.run("run", "private", "--wait")
+        fleet.wait_until(lambda: "private" in kiosk.run("jobs").stdout, 60, "the worker knows the job")
+        self.assertEqual(kiosk.runs("private"), [])
+        self.assertIn("use a peer", kiosk.run("runs", "private").stderr)
+        own = kiosk.run("logs", "screen")
+        self.assertIn("load average", own.stdout)
+        self.assertIn("run this on a peer", kiosk.run("invite", status=fleet.FAILED).stderr)
+
+        added = peer.run("add", "forgot", "--every", "30d", "--where", "site=field", *fleet.USER, "--", "true")
+        self.assertIn("workers: yes", added.stderr)
+        fleet.wait_until(lambda: "kiosk1 is a worker" in " ".join(peer.status()["problems"]), 60, "status reports the job")
+        peer.run("set", "screen", "--unset", "node")
+        self.assertEqual(peer.run("export").stdout.count("workers: yes"), 2)
+
+        self.assertIn("only peer", peer.run("role", "peer1", "worker", status=fleet.FAILED).stderr)
+        self.assertIn("forgot may run there now", peer.run(*documented("role kiosk1 peer")).stderr)
+        peer.run("run", "forgot", "--wait")
+        peer.run(*documented("role kiosk1 worker"))
+        fleet.wait_until(lambda: self.roles(kiosk)["kiosk1"] == "worker", 60, "the node is a worker again")
+        peer.stop()
+        fleet.wait_until(lambda: "no peer is online" in " ".join(kiosk.status()["problems"]), 60, "the worker misses its peer")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
