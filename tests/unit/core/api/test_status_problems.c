@@ -5,6 +5,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/ownership/takeover.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -55,6 +56,32 @@ static void healthy_fleet_has_no_problems(void **state)
     assert_no_problem();
     support_core_lose(core, &other); // a node that left cleanly is not a problem
     assert_no_problem();
+}
+
+static void second_runner_key_is_reported(void **state)
+{
+    (void)state;
+    const struct invite invite = {.token_key = support_signer(NULL, SUPPORT_TOKEN).key,
+                                  .inviter = core->self.id,
+                                  .uses = 1,
+                                  .expires_ms = SUPPORT_WALL_MS,
+                                  .name_pattern = "*",
+                                  .authority_number = authority_log_get_head(&core->self.authority).number};
+    struct support_envelope records[3] = {support_sign_invite(&core->keys.alice, &invite)};
+    struct admission admission = {.invite = records[0].id.hash,
+                                  .node_key = support_signer(NULL, OTHER).key,
+                                  .name = "gateway",
+                                  .at_ms = SUPPORT_WALL_MS};
+    for (size_t i = 0; i < COUNT_OF(records); i++) {
+        assert_no_problem();
+        admission.runner_key.b[0]++;
+        if (i)
+            records[i] = support_sign_admission(&core->self.signer, &admission);
+        assert_int_equal(
+            directory_add(&core->self.directory, &core->self.authority, buffer_view(&records[i].bytes)), 0);
+        support_envelope_deinit(&records[i]);
+    }
+    assert_one_problem("different runner keys", "invite --replace");
 }
 
 static void dead_node_gets_expel_hint_only_after_an_hour(void **state)
@@ -256,6 +283,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(healthy_fleet_has_no_problems),
+        SUPPORT_CORE_TEST(second_runner_key_is_reported),
         SUPPORT_CORE_TEST(dead_node_gets_expel_hint_only_after_an_hour),
         SUPPORT_CORE_TEST(failed_job_is_reported_until_it_succeeds),
         SUPPORT_CORE_TEST(longest_job_name_is_not_truncated_in_the_hint),

@@ -148,6 +148,27 @@ static void multi_use_invite_admits_up_to_its_limit(void **state)
     assert_refused(&third, "third", "used by camera");
 }
 
+static void join_that_loses_its_use_gets_the_next(void **state)
+{
+    (void)state;
+    struct invite invite = inviter_invite(&inviter);
+    struct join_client slow;
+    invite.uses = 2;
+    start_with(&invite);
+    inviter_connect(&inviter, &slow, &gateway, "gateway");
+    for (int round = 0; round < 2; round++) { // the handshake, then the terms for use 0
+        inviter_receive(&inviter, &slow);
+        CLEANUP(buffer_deinit) struct buffer replies = inviter_take_replies(&inviter);
+        assert_int_equal(join_client_receive(&slow, buffer_view(&replies)), 0);
+    }
+    const uint64_t caller = inviter.caller;
+    join(&camera, "camera", NULL);
+    inviter.caller = caller;
+    assert_int_equal(inviter_exchange(&inviter, &slow), JOIN_CLIENT_ADMITTED);
+    assert_int_equal(slow.request_count, 2);
+    join_client_deinit(&slow);
+}
+
 static void an_expired_token_is_refused(void **state)
 {
     (void)state;
@@ -307,6 +328,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(admission_is_durable_before_the_reply, setup, teardown),
         cmocka_unit_test_setup_teardown(only_one_of_two_concurrent_joins_succeeds, setup, teardown),
         cmocka_unit_test_setup_teardown(multi_use_invite_admits_up_to_its_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(join_that_loses_its_use_gets_the_next, setup, teardown),
         cmocka_unit_test_setup_teardown(an_expired_token_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(revoked_token_is_refused_and_expels_no_node, setup, teardown),
         cmocka_unit_test_setup_teardown(refused_name_does_not_consume_the_invite, setup, teardown),
