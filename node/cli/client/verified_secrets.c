@@ -43,7 +43,6 @@ int secrets_load(struct session *session, struct verified_secrets *secrets)
     table_init(&secrets->table);
     if (!session->directory.nodes.count)
         RETURN_IF_ERROR(nodes_load(session));
-    directory_resolve_names(&session->directory);
     RETURN_IF_ERROR(load_records(session, &secrets->table));
     RETURN_IF_ERROR(load_left(&session->client, secrets));
     secrets->is_loaded = true;

@@ -110,7 +110,8 @@ int attacker_sign_admission(int argc, char **argv)
     clock_entropy(seed, sizeof seed);
     envelope_keypair(seed, &planted.key, &planted.secret);
     envelope_keypair(token.seed, &holder.key, &holder.secret);
-    struct admission admission = {.invite = token.invite, .node_key = planted.key, .at_ms = clock_wall_ms()};
+    struct admission admission = {
+        .invite = token.invite, .node_key = planted.key, .runner_key = {{9}}, .at_ms = clock_wall_ms()};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     snprintf(admission.name, sizeof admission.name, "%s", argv[3]);
     admission_proof_sign(&admission, strcmp(argv[4], "token") == 0 ? &holder.secret : &inviter.secret,

@@ -110,6 +110,8 @@ class NodeRecords(fleet_case.FleetCase):
         self.assertEqual(set(self.members()), {"first", "stolen", "prod"})
         self.plant(stolen, token, "second", "token")  # with the token, too, it unseats nobody
         fleet.wait_until(lambda: "for one use of an invite" in self.problems(), 30, "the second admission is reported")
+        notices = self.first.run("secret", "set", "password", "--all", "--yes", stdin="a long value").stderr
+        self.assertEqual([name for name in sorted(self.members()) if f"{name} is left out: another" in notices], ["prod", "second"])
         self.first.run("expel", "stolen")
         self.first.run("expel", "second")
         self.assertNotIn("for one use of an invite", self.problems())

@@ -78,7 +78,7 @@ static const char *find_doubt(const struct secret_command *command, const struct
     for (const struct directory_node *other = NULL; (other = next_node(command, other));)
         if (other != node && strcmp(other->name, node->name) == 0)
             return "another node has the same name";
-    return node->has_weak_name ? "a restricted key invited it" : NULL;
+    return node->has_restricted_invite ? "a restricted key invited it" : NULL;
 }
 
 // Returns false for a low-order point, which a joining node may present to make every sealing fail.
@@ -104,6 +104,10 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
             print_notice("%s is left out: its runner key is unusable; replace it with `katydid invite "
                          "--replace %s`",
                          node->name, node->name);
+        else if (node->shares_use && !(before && secret_find_recipient(before, &node->id)))
+            print_notice(
+                "%s is left out: another node joined with the same use of its invite; see `katydid status`",
+                node->name);
         else if (ret_nodes->count == SECRET_NODE_COUNT_MAX)
             return print_failure("secret %s: %s selects more than %d nodes; use one secret per group of "
                                  "nodes, each with its own --where K=V",
