@@ -6,12 +6,10 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
-#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -46,11 +44,6 @@ void completions_deinit(struct completions *store)
     free(store->downstreams);
     free(store->replaced);
     *store = (struct completions){0};
-}
-
-bool completions_is_per_node(const struct completions_item *item)
-{
-    return item->is_summary || !node_id_is_zero(&item->occurrence.target);
 }
 
 // --- downstream jobs ---
@@ -102,12 +95,6 @@ void completions_refresh(struct trigger_sources *sources)
     }
 }
 
-static bool is_hook(const struct trigger_sources *sources, const char *name)
-{
-    const struct job *job = jobs_find(sources->jobs, name);
-    return job && job->row && job->spec.is_hook;
-}
-
 static bool is_wanted(const struct completions_downstream *downstream, const char *job, bool is_of_hook,
                       enum ledger_status status)
 {
@@ -127,7 +114,7 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
     for (size_t i = 0; i < store->downstream_count; i++)
-        if (is_wanted(&store->downstreams[i], job, is_hook(sources, job), status))
+        if (is_wanted(&store->downstreams[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
 }
@@ -139,15 +126,15 @@ bool completions_is_wanted(const struct trigger_sources *sources,
     const char *job = item->occurrence.job;
     // A node that follows summaries needs an unsuccessful one too, to skip its task (dependency_trigger.c)
     const bool may_skip = item->is_summary && downstream->job->spec.is_per_node;
-    return is_wanted(downstream, job, is_hook(sources, job), item->result.status) ||
-           (may_skip && is_wanted(downstream, job, is_hook(sources, job), LEDGER_OK));
+    return is_wanted(downstream, job, completions_is_hook(sources, job), item->result.status) ||
+           (may_skip && is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK));
 }
 
 static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
 {
     const struct completions *store = &sources->completions;
     for (size_t i = 0; i < store->replaced_count; i++)
-        if (is_wanted(&store->replaced[i], job, is_hook(sources, job), status))
+        if (is_wanted(&store->replaced[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
 }
@@ -222,33 +209,6 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     store->size += item->envelope.size;
 }
 
-// Returns true if the upstream result is final, and false if it is a failure that will be retried.
-static bool is_final(const struct trigger_sources *sources, const struct completions_item *item)
-{
-    const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
-    if (!item->attempt || item->result.status == LEDGER_OK || !job)
-        return true;
-    return run_result_is_final(jobs_definition(sources->jobs, job),
-                               &(struct ledger_result){.occurrence = item->occurrence,
-                                                       .attempt = item->attempt,
-                                                       .status = item->result.status,
-                                                       .ended_ms = item->result.ended_ms});
-}
-
-// Returns true if `downstream`, as it runs on this node, goes by this record of the upstream run: by this
-// node's task if both jobs run on every node and this one is among them, and otherwise by the result of the
-// whole run.
-static bool is_followed(const struct trigger_sources *sources, const struct job *downstream,
-                        const struct completions_item *item)
-{
-    const struct job *job =
-        downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
-    if (!node_id_is_zero(&item->occurrence.target))
-        return downstream->spec.is_per_node;
-    return !job || !job->row || !job->spec.is_per_node ||
-           !jobs_runs_on(sources->jobs, job, &sources->self->id);
-}
-
 // When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
 // it. This covers only jobs that this node owns, that require success, and that refer to the upstream job by
 // name rather than by a pattern.
@@ -257,7 +217,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
     const char *upstream = fields->occurrence.job;
     bool should_log = sources->self->is_ready &&
                       fields->result.ended_ms > sources->self->wall_ms - RECENT_MS &&
-                      fields->result.status != LEDGER_OK && is_final(sources, fields);
+                      fields->result.status != LEDGER_OK && completions_is_final(sources, fields);
     for (size_t i = 0; should_log && i < sources->completions.downstream_count; i++) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
@@ -267,7 +227,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
             is_named |= strcmp(pattern, upstream) == 0;
         if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
             downstream->job->ownership.role == OWNER_STATE_OWNER &&
-            is_followed(sources, downstream->job, fields))
+            completions_is_followed(sources, downstream->job, fields))
             event_log_add(sources->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
                           ledger_status_text(fields->result.status));
     }
@@ -305,7 +265,8 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
     }
     for (size_t i = 0; i < sources->completions.downstream_count; i++) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
-        if (downstream->job->spec.is_per_node && is_wanted(downstream, job, is_hook(sources, job), LEDGER_OK))
+        if (downstream->job->spec.is_per_node &&
+            is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK))
             return true;
     }
     return false;
@@ -375,83 +336,6 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
     const bool is_used = sources->completions.downstream_count || sources->completions.replaced_count;
     for (uint32_t i = 0; is_used && row_single(row, i, &single); i++)
         add_run(sources, &single, i);
-}
-
-// --- matching dependencies ---
-
-static bool is_named(const struct definition *definition, const char *downstream, const char *job,
-                     bool is_hook)
-{
-    bool is_named = false;
-    for (size_t i = 0; definition && i < definition->trigger_count; i++)
-        is_named |= definition->triggers[i].kind == DEFINITION_AFTER &&
-                    upstream_is_named(&definition->triggers[i], downstream, job, is_hook);
-    return is_named;
-}
-
-void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
-                                    const struct job *job, const struct definition *replaced)
-{
-    const struct completions *store = &sources->completions;
-    const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
-    *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
-                                      .items = base_alloc(store->count + 1, sizeof *view->items),
-                                      .jobs = sources->jobs,
-                                      .is_per_node = job->spec.is_per_node};
-    for (size_t i = 0; i < store->count; i++) {
-        const struct completions_item *item = store->items[i];
-        bool of_hook = is_hook(sources, item->occurrence.job);
-        if (!is_final(sources, item) || !is_followed(sources, job, item) ||
-            item->result.ended_ms < labelled_ms ||
-            !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
-                      item->occurrence.job, of_hook))
-            continue;
-        view->results[view->count] = item->result;
-        view->results[view->count].is_hook = of_hook;
-        view->items[view->count++] = item;
-    }
-}
-
-void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
-                           const struct job *job)
-{
-    completions_view_init_replaced(view, sources, job, NULL);
-}
-
-void completions_view_deinit(struct completions_view *view)
-{
-    free(view->results);
-    free(view->items);
-}
-
-struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
-                                            uint16_t trigger)
-{
-    const struct trigger_join *join = job->triggers[trigger].join;
-    return (struct upstream_trigger){job->name, &jobs_definition(sources->jobs, job)->triggers[trigger],
-                                     trigger, join ? join->window : NULL, stamp_wall_ms(job->spec.since)};
-}
-
-bool completions_find(const struct upstream_trigger *of, const struct completions_view *view, size_t newest,
-                      struct completions_found *ret)
-{
-    struct upstream_result chosen[LIMIT_UPSTREAM_COUNT_MAX];
-    ret->count = upstream_choose(of, view->results, view->count, newest, ret->chosen);
-    for (size_t i = 0; i < ret->count; i++)
-        chosen[i] = view->results[ret->chosen[i]];
-    if (!ret->count || !upstream_cause(of, chosen, ret->count, &ret->cause))
-        return false;
-    if (!of->trigger->all)
-        ret->cause = retried_task_origin(of, view, newest)->result.occurrence.hash;
-    return true;
-}
-
-int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found)
-{
-    int64_t last_ms = 0;
-    for (size_t i = 0; i < found->count; i++)
-        last_ms = MAX_OF(last_ms, view->results[found->chosen[i]].ended_ms);
-    return last_ms;
 }
 
 bool completions_has_pending(const struct trigger_sources *sources)

@@ -114,6 +114,16 @@ int64_t completions_expiring_ms(const struct trigger_sources *sources);
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 
+// Returns true if the job with this name exists and is a hook (upstream_fan_in.h).
+bool completions_is_hook(const struct trigger_sources *sources, const char *name);
+// Returns true if the upstream result is final, and false if it is a failure that will be retried.
+bool completions_is_final(const struct trigger_sources *sources, const struct completions_item *item);
+// Returns true if `downstream`, as it runs on this node, goes by this record of the upstream run: by this
+// node's task if both jobs run on every node and this one is among them, and otherwise by the result of the
+// whole run.
+bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
+                             const struct completions_item *item);
+
 // Collects the completions that `job` depends on. The view is valid only until the next completions_add().
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
                            const struct job *job);
