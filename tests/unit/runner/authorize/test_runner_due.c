@@ -51,6 +51,28 @@ static void wrong_selector_node_or_target_is_denied(void **state)
     support_attack_started(runner, &start);
 }
 
+static void worker_starts_only_jobs_that_allow_workers(void **state)
+{
+    struct support_runner *runner = *state;
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct node_record record = {.node_key = support_signer(NULL, SUPPORT_RUNNER_NODE).key,
+                                 .weight = 100,
+                                 .is_worker = true,
+                                 .serial = 2,
+                                 .authority_number = 1};
+    snprintf(record.name, sizeof record.name, "node-%d", SUPPORT_RUNNER_NODE);
+    node_record_encode(&record, &body);
+    (void)envelope_sign(&runner->alice, ENVELOPE_NODE, buffer_view(&body), &envelope);
+    assert_true(support_runner_feed(runner, buffer_view(&envelope)));
+    struct definition definition = support_runner_definition(runner, "plain", "true");
+    struct frame_start start = support_attack_define(runner, &definition);
+    support_attack_denied(runner, &start, 3, "is a worker");
+    definition = support_runner_definition(runner, "field", "true");
+    definition.workers = DEFINITION_WORKERS_YES;
+    start = support_attack_define(runner, &definition);
+    support_attack_started(runner, &start);
+}
+
 static void node_cannot_relabel_itself(void **state)
 {
     struct support_runner *runner = *state;
@@ -609,6 +631,7 @@ int main(int argc, char **argv)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(wrong_selector_node_or_target_is_denied),
+        TEST(worker_starts_only_jobs_that_allow_workers),
         TEST(node_cannot_relabel_itself),
         TEST(invalid_future_or_stale_due_time_is_denied),
         TEST(from_end_interval_cannot_start_early),
