@@ -127,19 +127,44 @@ static int64_t next_retry_ms(const struct schedule *schedule, const struct job *
     return first_ms;
 }
 
+// Adds the tasks from before an edit removed `--spread all`. A failed one counts until a later task on its
+// node, or a later run of the whole job, succeeds.
+static void add_former_tasks(const struct schedule *schedule, const struct job *job,
+                             struct health_summary *summary)
+{
+    const struct job_outcomes *outcomes = &job->outcomes;
+    for (size_t i = 0; i < outcomes->node_count; i++)
+        if (outcomes->nodes[i].good_ms >= summary->bad_ms)
+            summary->bad_ms = 0;
+    for (size_t i = 0; i < outcomes->node_count; i++) {
+        const struct job_node_outcomes *each = &outcomes->nodes[i];
+        const bool is_outage =
+            each->outage.due_ms > each->failure.due_ms && !fleet_may_sleep(schedule->fleet, &each->node);
+        const struct job_last *bad = is_outage ? &each->outage : &each->failure;
+        if (bad->due_ms <= MAX_OF(each->good_ms, summary->bad_ms))
+            continue;
+        summary->bad_ms = bad->due_ms;
+        summary->status = (uint8_t)bad->status;
+        summary->is_outage = is_outage;
+    }
+}
+
 static struct health_summary summarize(const struct schedule *schedule, const struct job *job)
 {
     const struct job_outcomes *outcomes = &job->outcomes;
     const bool is_outage = outcomes->outage.due_ms > outcomes->failure.due_ms && !may_sleep(schedule, job);
     const struct job_last *bad = is_outage ? &outcomes->outage : &outcomes->failure;
-    return (struct health_summary){.state = HEALTH_OK,
-                                   .bad_ms = bad->due_ms,
-                                   .status = (uint8_t)bad->status,
-                                   .is_outage = is_outage,
-                                   .good_ms = outcomes->good_ms,
-                                   .since_ms = outcomes->served_ms,
-                                   .last_ms = outcomes->last.due_ms,
-                                   .last_status = (uint8_t)outcomes->last.status};
+    struct health_summary summary = {.state = HEALTH_OK,
+                                     .bad_ms = bad->due_ms,
+                                     .status = (uint8_t)bad->status,
+                                     .is_outage = is_outage,
+                                     .good_ms = outcomes->good_ms,
+                                     .since_ms = outcomes->served_ms,
+                                     .last_ms = outcomes->last.due_ms,
+                                     .last_status = (uint8_t)outcomes->last.status};
+    if (!job->spec.is_per_node)
+        add_former_tasks(schedule, job, &summary);
+    return summary;
 }
 
 // Decides by the job's runs alone: failed, overdue, retrying or ok.
@@ -244,7 +269,8 @@ static void check_as_witness(const struct schedule *schedule, const struct job *
         *ret = (struct health_check){.summary = before};
         check_runs(schedule, job, &view, ret);
     }
-    if (audience == HEALTH_FOR_METRICS && before.bad_ms > before.good_ms) {
+    // A node that a per-node job does not select has no task that could make up for an earlier failure
+    if (audience == HEALTH_FOR_METRICS && before.bad_ms > before.good_ms && !job->spec.is_per_node) {
         ret->summary.state = HEALTH_FAILED;
         ret->summary.since_ms = before.bad_ms;
     }

@@ -27,6 +27,14 @@ struct message_list;
 struct message_metrics;
 struct owner_rank;
 
+struct api_missed {          // a pass over the per-node jobs in search of missed tasks (api_missed_tasks.c)
+    uint64_t returned_ms;    // monotonic time at which a return was last noticed
+    uint64_t next_ms;        // monotonic time at which the pass begins or began, or 0 if none is needed
+    char job[NAME_JOB_SIZE]; // the job that the pass has reached, or ""
+    bool is_querying;
+    bool is_incomplete; // a replica did not answer
+};
+
 struct api {
     struct self *self;
     struct fleet *fleet;
@@ -36,6 +44,7 @@ struct api {
     struct answers *answers;
     struct runs *runs;
     struct ingest *ingest;
+    struct api_missed missed;
 };
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
@@ -190,6 +199,11 @@ void api_summaries_tick(struct api *api);
 uint64_t api_summaries_deadline_ms(const struct api *api);
 void api_summaries_row(struct api *api, const struct answer *answer, const struct event_row *row);
 bool api_summaries_done(struct api *api, struct answer *answer);
+
+// Records the tasks that this node missed while it was offline (api_missed_tasks.c). Call the tick once per
+// second. api_missed_done() gets the end of a query, and returns false if the answer is not its own.
+void api_missed_tick(struct api *api);
+bool api_missed_done(struct api *api, struct answer *answer);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

@@ -60,9 +60,11 @@ static struct firing firing_of(const struct api *api, const struct history_item 
     if (key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key)) {
         const struct table_run_request *request =
             table_find_run_request(&api->self->table, &(struct record_id){key->cause});
-        return request ? (struct firing){stamp_wall_ms(request->body.stamp),
-                                         request->body.not_after_ms + GRACE_MS, true}
-                       : separate;
+        if (request)
+            return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
+                                   true};
+        // The request is deleted a day after it expires. The root still tells whether it was for all nodes.
+        return (struct firing){at_ms, separate.deadline_ms, !key->due_ms};
     }
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, key);
@@ -80,8 +82,12 @@ static struct firing firing_of(const struct api *api, const struct history_item 
         return (struct firing){at_ms, latest_ms, true};
     const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
     // Each node throttles the events that it sees, so they need not start for the same ones.
-    if (trigger->kind == DEFINITION_EVENT && event)
-        return (struct firing){stamp_wall_ms(event->stamp), MIN_OF(event->expires_ms, closed_ms),
+    // An event that this node lacks has expired, or has yet to arrive. The root has its time.
+    if (trigger->kind == DEFINITION_EVENT)
+        return (struct firing){event               ? stamp_wall_ms(event->stamp)
+                               : row->root.time_ms ? row->root.time_ms
+                                                   : at_ms,
+                               MIN_OF(event ? event->expires_ms : separate.deadline_ms, closed_ms),
                                !trigger->throttle_ms && !trigger->quiet_ms};
     // A job that waits for a failure starts only on the nodes where that happened.
     return (struct firing){at_ms, MIN_OF(separate.deadline_ms, closed_ms),

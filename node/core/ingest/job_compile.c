@@ -249,6 +249,8 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
         return;
     schedule_abandon(ingest->schedule, job, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     takeover_drop(ingest->takeovers, job);
+    if (job->spec.is_per_node)
+        outcomes_end_per_node(job);
 }
 
 // Passes over the due times before an edit that made a per-node job select this node. The cursors are written

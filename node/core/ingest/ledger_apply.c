@@ -428,6 +428,18 @@ static enum signer_verdict judge_signer(const struct ingest *ingest, const struc
                                                                                         : verdict;
 }
 
+// Lets a bystander's record of a blocked run count for the job's health. The run's cause may have expired
+// before this node saw it, so its age cannot be checked, and the record never keeps the run from starting.
+static void note_blocked(struct ingest *ingest, const struct event_row *row)
+{
+    const struct ledger_skip *skip = &row->is.skip;
+    if (row->kind != EVENT_ROW_SKIP || skip->status != LEDGER_BLOCKED || skip->occurrence.due_ms)
+        return;
+    struct job *job = job_of(ingest, &skip->occurrence, &row->signer);
+    if (job)
+        outcomes_add_skip(ingest->jobs, job, skip);
+}
+
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
@@ -441,6 +453,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     const enum signer_verdict verdict = judge_signer(ingest, row);
     if (!signer_counts(verdict)) {
         held_add(&ingest->held, ingest->self, row, verdict);
+        if (is_member && verdict == SIGNER_NOT_YET)
+            note_blocked(ingest, row);
         return;
     }
     retired_apply_cursor(ingest, row);

@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
@@ -126,11 +127,23 @@ static void add_skipped(struct job_outcomes *outcomes, int64_t first_ms, int64_t
 
 // --- records ---
 
-// Returns true if the record is about a whole run of the job, or about this node's run of a per-node job.
+// Returns true if the record is about a whole run of the job, or about this node's run of a per-node job. A
+// whole run counts for a per-node job too, which it may have become since.
 static bool is_of_run(const struct jobs *jobs, const struct job *job, const struct ledger_occurrence *of)
 {
-    const struct node_id target = jobs_target(jobs, job);
-    return node_id_equal(&of->target, &target);
+    return node_id_is_zero(&of->target) ||
+           (job->spec.is_per_node && node_id_equal(&of->target, &jobs->self->id));
+}
+
+// Returns the time by which the skip record's last run is ordered. A task that was missed during an outage is
+// recorded only after later ones have run.
+static int64_t skip_time_ms(const struct ledger_skip *skip)
+{
+    if (hash_is_zero(&skip->occurrence.cause))
+        return skip->last_due_ms;
+    return reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->triggered_ms
+               ? skip->triggered_ms
+               : skip->at_ms;
 }
 
 static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,
@@ -235,9 +248,8 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
 
 void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)
 {
-    const bool has_due_time = hash_is_zero(&skip->occurrence.cause);
-    const int64_t first_ms = has_due_time ? skip->occurrence.due_ms : skip->at_ms;
-    const int64_t last_ms = has_due_time ? skip->last_due_ms : skip->at_ms;
+    const int64_t last_ms = skip_time_ms(skip);
+    const int64_t first_ms = hash_is_zero(&skip->occurrence.cause) ? skip->occurrence.due_ms : last_ms;
     if (!job->row || !is_of_run(jobs, job, &skip->occurrence) ||
         (last_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
         return;
@@ -255,7 +267,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
         add_skipped(&job->outcomes, skip->count == 1 ? skipped_ms : first_ms, skipped_ms, skip->reason);
 }
 
-// --- other nodes' tasks ---
+// --- each node's tasks ---
 
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node)
 {
@@ -281,27 +293,47 @@ void outcomes_set_recalled(struct job *job, const struct node_id *node)
     get_node(job, node)->is_recalled = true;
 }
 
+void outcomes_end_per_node(struct job *job)
+{
+    struct job_outcomes *outcomes = &job->outcomes;
+    if (outcomes->failure.due_ms <= outcomes->good_ms)
+        outcomes->failure = (struct job_last){0};
+    if (outcomes->outage.due_ms <= outcomes->good_ms)
+        outcomes->outage = (struct job_last){0};
+    outcomes->good_ms = 0;
+}
+
+// Returns true unless the task belongs to a rollout, whose run has a result of its own.
+static bool is_per_node(const struct jobs *jobs, const struct job *job, const struct ledger_occurrence *task)
+{
+    if (job->spec.is_per_node)
+        return true;
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct attempts_key key = attempts_key_of(task, task->due_ms);
+    return run_version_init_trigger(&version, jobs, job, &key)
+               ? version.definition->spread == DEFINITION_SPREAD_ALL
+               : !jobs_is_task(job, &task->target);
+}
+
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    if (!node_id_equal(&of->target, &row->signer) || node_id_equal(&row->signer, &jobs->self->id))
+    if (!node_id_equal(&of->target, &row->signer))
         return;
     struct job *job = jobs_find(jobs, of->job);
-    if (!job || !job->row || !job->spec.is_per_node || job->incarnation != of->incarnation)
+    if (!job || !job->row || job->incarnation != of->incarnation || !is_per_node(jobs, job, of))
         return;
     const bool is_result = row->kind == EVENT_ROW_RESULT;
     const enum ledger_status status = row_status(row);
-    const int64_t due_ms = is_result                  ? result_time_ms(&row->is.result)
-                           : hash_is_zero(&of->cause) ? row->is.skip.last_due_ms
-                                                      : row->is.skip.at_ms;
+    const int64_t due_ms = is_result ? result_time_ms(&row->is.result) : skip_time_ms(&row->is.skip);
     if (due_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready)
         return;
     struct job_node_outcomes *node = get_node(job, &row->signer);
     if (status == LEDGER_OK)
         node->good_ms = MAX_OF(node->good_ms, due_ms);
     if (!ledger_status_is(status, LEDGER_IS_PROBLEM) ||
-        is_of_outage(status, is_result ? row->is.result.reason : row->is.skip.reason) ||
         (is_result && !run_result_is_final(jobs_definition(jobs, job), &row->is.result)))
         return;
-    update_failure(&node->failure, status, due_ms);
+    const char *reason = is_result ? row->is.result.reason : row->is.skip.reason;
+    update_failure(is_of_outage(status, reason) ? &node->outage : &node->failure, status, due_ms);
 }

@@ -25,11 +25,15 @@ void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.
 bool outcomes_is_outage(const char *reason);
 
-// Adds a result or skip record if it is about its signer's task of a job that runs on every node. Replicas
-// keep these outcomes to report a node's failure while that node is offline. The signer must be in the
-// directory.
+// Adds a result or skip record if it is about its signer's task of a job that runs, or ran, on every node.
+// Replicas keep these outcomes to report a node's failure while that node is offline, and after an edit has
+// removed `--spread all`. The signer must be in the directory.
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row);
-// Returns the outcomes of another node's tasks, or NULL if none is known.
+// Forgets this node's last success, which says nothing about the other nodes' tasks. Called when an edit
+// removes
+// `--spread all`.
+void outcomes_end_per_node(struct job *job);
+// Returns the outcomes of a node's tasks, or NULL if none is known.
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node);
 // Notes that the node's latest outcomes were requested from disk.
 void outcomes_set_recalled(struct job *job, const struct node_id *node);

@@ -245,9 +245,10 @@ struct job_skips { // the runs that were skipped against the operator's intent s
     char *reason;              // owned; why the last one was skipped
 };
 
-struct job_node_outcomes {   // another node's tasks of a job that runs on every node
+struct job_node_outcomes {   // one node's tasks of a job that runs, or ran, on every node
     struct node_id node;     // must be first, for sorted_by_node
     struct job_last failure; // the latest failure that was not caused by being offline
+    struct job_last outage;  // the latest task that did not run because the node was offline
     int64_t good_ms;         // due time of the latest success, or 0 if unknown
     bool is_recalled;        // the node's latest outcomes were requested from disk
 };

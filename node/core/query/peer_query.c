@@ -200,9 +200,10 @@ static size_t forward_query(struct ingest *ingest, struct answer *answer, const 
                                     .failed = query->failed};
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
-    const struct job *job = answer->replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
+    const struct job *job =
+        answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
-    if (job && job->row && !job->spec.is_per_node)
+    if (job && job->row && (!job->spec.is_per_node || answer->only_replicas))
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
     return query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }

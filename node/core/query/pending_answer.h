@@ -106,8 +106,9 @@ struct answer {
     int64_t at_ms;
     uint32_t limit;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
-    bool has_run;    // for a LOGS request: true once the full run id is known
-    bool has_result; // for a LOGS request: the run's result is known
+    bool only_replicas; // like `replicas`, but also for a job that runs on every node
+    bool has_run;       // for a LOGS request: true once the full run id is known
+    bool has_result;    // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
     uint8_t result_polls;
     struct node_id executor;        // for a LOGS request: the only node that may sign the output

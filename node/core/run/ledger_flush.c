@@ -3,6 +3,7 @@
 #include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
@@ -86,7 +87,8 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
         }
 }
 
-// Passes the batch's results and skip records to the jobs that depend on these jobs.
+// Passes the batch's results and skip records to the jobs that depend on these jobs, and to the outcomes
+// per node.
 static void notify_downstream(struct runs *runs, const struct batch *batch, const struct hash *id,
                               struct bytes envelope)
 {
@@ -96,6 +98,7 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         completions_add(runs->sources, &row);
+        outcomes_add_node_row(runs->jobs, &row);
     }
     completions_offer(runs->sources, id, envelope);
 }

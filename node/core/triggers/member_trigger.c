@@ -8,6 +8,7 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -16,7 +17,7 @@
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 
-enum { LAST_MS = 5000 }; // a change that still waits for the rate limit this close to its expiry is given up
+enum { LAST_MS = 5000 }; // a change that still waits this close to its expiry is given up
 
 bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
                              const struct member_events_change *change)
@@ -35,12 +36,32 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 
+// While the job is blocked, records each change that is about to expire without having started a run.
+static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    const struct member_events *events = &schedule->sources->member_events;
+    if (!suspension_may_settle(schedule, job) || job->suspension->status != LEDGER_BLOCKED)
+        return;
+    for (size_t i = 0; i < events->change_count; i++) {
+        const struct member_events_change *change = &events->changes[i];
+        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
+        if (schedule->self->now_ms - change->at_now_ms >= MEMBER_EVENTS_NEW_MS - LAST_MS &&
+            matches_change(schedule, job, trigger, change) &&
+            !cause_is_known(schedule->sources, job, trigger, &change->cause) &&
+            !blackout_skip_check(schedule, job, trigger, change->at_ms) &&
+            !cause_ran_before_edit(job, &key) &&
+            !open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
+            schedule_close(schedule, job, &key, LEDGER_BLOCKED, job->suspension->reason);
+    }
+}
+
 // Starts one run for each recent member change (sources/member_events.h) that matches the trigger. Changes
 // beyond the job's rate wait, and are recorded as missed if they expire.
 void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct member_events *events = &schedule->sources->member_events;
     struct trigger_state *state = &job->triggers[trigger];
+    close_blocked(schedule, job, trigger);
     if (dropped_leave_to_owner(schedule, job, trigger))
         return;
     dropped_clear_waiting(state);

@@ -1,0 +1,322 @@
+// scenario_missed_tasks.c - a run that did not happen stays in the history and in `status`, whether its cause
+// expires or its job's placement changes.
+#include "tests/sim/world/scenario.h"
+
+#include <string.h>
+
+static const char *const WORK[] = {"main/work"};
+static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+static const struct definition_trigger ON_OTHER = {.kind = DEFINITION_EVENT, .name = "main/other"};
+static const struct definition_trigger AFTER_WORK = {.kind = DEFINITION_AFTER, .jobs = WORK, .job_count = 1};
+static const struct sim_job EVERYWHERE = {.name = "work", .waits = &ON_GO, .spread = DEFINITION_SPREAD_ALL};
+static const struct sim_job PINNED = {.name = "work", .waits = &ON_GO, .node = "n3"};
+
+struct report {
+    size_t run_count, task_count; // the tasks are those of the newest run
+    enum ledger_status status;    // of the newest run
+    bool is_named;                // by `status`
+};
+
+// Asks about `work`, and accepts an answer that is incomplete because a node is offline.
+static struct report ask(struct sim_node *node, enum control_request_kind kind)
+{
+    const struct control_request request = {.kind = kind, .job = kind == CONTROL_RUNS ? WORK[0] : ""};
+    struct sim_answer *answer = sim_client_request(node->sim, node, &request);
+    struct report report = {0};
+    assert_true(answer->is_done);
+    for (size_t i = 0; i < answer->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct control_reply reply = {0};
+        sim_answer_get(answer, i, &arena, &reply);
+        if (reply.kind == CONTROL_REPLY_RUN && !reply.is.run.is_task && !report.run_count++) {
+            report.status = reply.is.run.status;
+            report.task_count = reply.is.run.task_count;
+        }
+        for (size_t k = 0; reply.kind == CONTROL_REPLY_STATUS && k < reply.is.status.finding_count; k++)
+            report.is_named |= strcmp(reply.is.status.findings[k].subject, WORK[0]) == 0;
+    }
+    sim_answer_free(answer);
+    return report;
+}
+
+static void assert_named(struct sim *sim, bool is_named)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_int_equal(ask(sim->nodes[i], CONTROL_STATUS).is_named, is_named);
+}
+
+static void restart_all(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_kill(sim->nodes[i]);
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(2));
+}
+
+static void emit(struct sim *sim, const char *event, uint64_t expires_ms)
+{
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, event, expires_ms)), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(3));
+}
+
+// Defines `work` and a job that depends on it.
+static struct sim *begin(size_t node_count, const struct sim_job *work)
+{
+    struct sim *sim = scenario_begin(3, node_count, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], work);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_WORK});
+    sim_run(sim, SECONDS(10));
+    return sim;
+}
+
+static struct sim *begin_without_n3(size_t node_count, const struct sim_job *work)
+{
+    struct sim *sim = begin(node_count, work);
+    sim_node_kill(sim->nodes[2]);
+    sim_run(sim, SECONDS(15));
+    return sim;
+}
+
+static void bring_back_after(struct sim *sim, uint64_t offline_ms)
+{
+    sim_run(sim, offline_ms);
+    sim_node_start(sim->nodes[2]);
+    sim_run(sim, MINUTES(2));
+}
+
+// Stops the whole fleet meanwhile, which is quicker to simulate. The third node returns last.
+static void bring_back_after_hours(struct sim *sim, uint64_t hours)
+{
+    sim_run(sim, SECONDS(10));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_kill(sim->nodes[i]);
+    sim_run(sim, HOURS(hours));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_start(sim->nodes[i]);
+    bring_back_after(sim, MINUTES(2));
+}
+
+static void assert_one_run(struct sim *sim, enum ledger_status status, size_t task_count)
+{
+    const struct report report = ask(sim->nodes[0], CONTROL_RUNS);
+    assert_int_equal(report.run_count, 1);
+    assert_int_equal(report.status, status);
+    assert_int_equal(report.task_count, task_count);
+    assert_int_equal(scenario_starts(sim, "ship"), 0);
+}
+
+// Checks the only run and the job's health before and after a restart, and then lets a later run succeed.
+static void end_unhealthy(struct sim *sim, enum ledger_status status, size_t task_count)
+{
+    assert_one_run(sim, status, task_count);
+    assert_named(sim, true);
+    restart_all(sim);
+    assert_one_run(sim, status, task_count);
+    assert_named(sim, true);
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.work[0] = "for=10";
+    job.work[1] = NULL;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(5));
+    scenario_run_now(sim->nodes[0], "work");
+    sim_run(sim, SECONDS(30));
+    assert_named(sim, false);
+    restart_all(sim);
+    assert_named(sim, false);
+    scenario_end(sim);
+}
+
+// The node returns before or after the event is dropped. Of six nodes, most are no replicas.
+static void task_is_missed_if_its_event_expires(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct sim *sim = begin_without_n3(i / 2 ? 6 : 3, &EVERYWHERE);
+        emit(sim, "go", SECONDS(5));
+        bring_back_after(sim, i % 2 ? MINUTES(3) : SECONDS(5));
+        end_unhealthy(sim, LEDGER_MISSED, sim->node_count);
+    }
+}
+
+static void task_is_missed_if_its_event_expires_in_a_partition(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, &EVERYWHERE);
+    sim_run(sim, MINUTES(1));
+    scenario_partition(sim, 3, 4);
+    emit(sim, "go", SECONDS(5));
+    sim_run(sim, MINUTES(3));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(3));
+    end_unhealthy(sim, LEDGER_MISSED, 3);
+}
+
+static void task_is_missed_if_its_request_expires(void **state)
+{
+    (void)state;
+    for (int is_dropped = 0; is_dropped < 2; is_dropped++) {
+        struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+        scenario_run_now(sim->nodes[0], "work");
+        bring_back_after_hours(sim, is_dropped ? 26 : 2);
+        end_unhealthy(sim, LEDGER_MISSED, 3);
+    }
+}
+
+static void request_for_one_node_misses_no_other(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+    const struct sim_record request = sim_job_run_on(sim, "work", &sim->nodes[0]->identity->id);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], request), SIM_PUT_ADDED);
+    bring_back_after_hours(sim, 26);
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+    assert_named(sim, false);
+    scenario_end(sim);
+}
+
+static void missed_task_is_excused_by_sleep_or_a_later_run(void **state)
+{
+    (void)state;
+    for (int may_sleep = 0; may_sleep < 2; may_sleep++) {
+        struct sim *sim = begin(3, &EVERYWHERE);
+        if (may_sleep)
+            scenario_allow_sleep(sim->nodes[2]);
+        sim_run(sim, SECONDS(5));
+        sim_node_kill(sim->nodes[2]);
+        emit(sim, "go", SECONDS(5));
+        if (!may_sleep)
+            emit(sim, "go", HOURS(1));
+        bring_back_after(sim, MINUTES(3));
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
+static void task_is_missed_if_the_event_trigger_is_edited(void **state)
+{
+    (void)state;
+    for (int expires = 0; expires < 2; expires++) {
+        struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+        struct sim_job edited = EVERYWHERE;
+        emit(sim, "go", expires ? SECONDS(20) : HOURS(1));
+        edited.waits = &ON_OTHER;
+        scenario_define(sim->nodes[0], &edited);
+        bring_back_after(sim, expires ? MINUTES(3) : SECONDS(1));
+        end_unhealthy(sim, LEDGER_MISSED, 3);
+    }
+}
+
+enum cause { BY_EVENT, BY_REQUEST, BY_CALENDAR, BY_MEMBER, CAUSE_COUNT };
+
+static void blocked_run_is_in_status(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_DEATH = {
+        .kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD, .node = "n3"};
+    for (enum cause cause = BY_EVENT; cause < CAUSE_COUNT; cause++) {
+        struct sim_job job = PINNED;
+        job.waits = cause == BY_CALENDAR ? NULL : cause == BY_MEMBER ? &ON_DEATH : &ON_GO;
+        job.at_ms = cause == BY_CALENDAR ? scenario_time("2026-09-22 10:01:00") : 0;
+        struct sim *sim = begin_without_n3(3, &job);
+        if (cause == BY_EVENT)
+            emit(sim, "go", SECONDS(5));
+        if (cause == BY_REQUEST)
+            scenario_run_now(sim->nodes[0], "work");
+        bring_back_after(sim, cause == BY_EVENT ? SECONDS(5) : MINUTES(cause == BY_MEMBER ? 11 : 80));
+        end_unhealthy(sim, LEDGER_BLOCKED, 0);
+    }
+}
+
+static void missed_run_outlasts_an_edit_of_the_placement(void **state)
+{
+    (void)state;
+    for (int was_everywhere = 0; was_everywhere < 2; was_everywhere++) {
+        struct sim *sim = begin_without_n3(3, was_everywhere ? &EVERYWHERE : &PINNED);
+        struct sim_job edited = was_everywhere ? EVERYWHERE : PINNED;
+        emit(sim, "go", HOURS(1));
+        edited.spread = was_everywhere ? 0 : DEFINITION_SPREAD_ALL;
+        scenario_define(sim->nodes[0], &edited);
+        bring_back_after(sim, SECONDS(5));
+        assert_named(sim, true);
+        restart_all(sim);
+        assert_named(sim, true);
+        scenario_end(sim);
+    }
+}
+
+static void failure_outlasts_an_edit_of_the_placement(void **state)
+{
+    (void)state;
+    for (int was_everywhere = 0; was_everywhere < 2; was_everywhere++) {
+        struct sim_job job = {.name = "work", .waits = &ON_GO, .work = {"exit=1"}};
+        job.spread = was_everywhere ? DEFINITION_SPREAD_ALL : 0;
+        struct sim *sim = begin(5, &job);
+        emit(sim, "go", HOURS(1));
+        job.spread = was_everywhere ? 0 : DEFINITION_SPREAD_ALL;
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, MINUTES(1));
+        end_unhealthy(sim, LEDGER_FAILED, was_everywhere ? 5 : 0);
+    }
+}
+
+// The other nodes succeed later than the one that fails, which does not make up for it.
+static void failed_task_outlasts_the_removal_of_spread(void **state)
+{
+    (void)state;
+    for (size_t failing = 0; failing < 3; failing++) {
+        struct sim_job job = EVERYWHERE;
+        job.work[0] = "exit=1";
+        struct sim *sim = begin(3, &job);
+        for (size_t i = 0; i < 3; i++) {
+            const struct node_id *id = &sim->nodes[(failing + i) % 3]->identity->id;
+            assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "work", id)),
+                             SIM_PUT_ADDED);
+            sim_run(sim, SECONDS(5));
+            scenario_define(sim->nodes[0], &EVERYWHERE);
+            sim_run(sim, SECONDS(5));
+        }
+        sim_run(sim, MINUTES(11)); // the requests expire
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "work", .waits = &ON_GO});
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "work"), 3);
+        assert_named(sim, true);
+        restart_all(sim);
+        assert_named(sim, true);
+        scenario_end(sim);
+    }
+}
+
+static void success_on_every_node_outlasts_the_removal_of_spread(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, &(struct sim_job){.name = "work", .waits = &ON_GO, .work = {"exit=1"}});
+    emit(sim, "go", HOURS(1));
+    scenario_define(sim->nodes[0], &EVERYWHERE);
+    sim_run(sim, SECONDS(5));
+    emit(sim, "go", HOURS(1));
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "work", .waits = &ON_GO});
+    sim_run(sim, MINUTES(1));
+    assert_named(sim, false);
+    restart_all(sim);
+    assert_named(sim, false);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(task_is_missed_if_its_event_expires),
+        cmocka_unit_test(task_is_missed_if_its_event_expires_in_a_partition),
+        cmocka_unit_test(task_is_missed_if_its_request_expires),
+        cmocka_unit_test(request_for_one_node_misses_no_other),
+        cmocka_unit_test(missed_task_is_excused_by_sleep_or_a_later_run),
+        cmocka_unit_test(task_is_missed_if_the_event_trigger_is_edited),
+        cmocka_unit_test(blocked_run_is_in_status),
+        cmocka_unit_test(missed_run_outlasts_an_edit_of_the_placement),
+        cmocka_unit_test(failure_outlasts_an_edit_of_the_placement),
+        cmocka_unit_test(failed_task_outlasts_the_removal_of_spread),
+        cmocka_unit_test(success_on_every_node_outlasts_the_removal_of_spread),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
