@@ -54,6 +54,9 @@ katydid_test(sim.crossings_local_join NICE PROGRAM sim_seeds --crossings --seed 
 katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1799200689 --count 1)
 # The retry of a file run falls due during another run, with --busy skip.
 katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
+# An event expires while a node of its job is offline: a job on all nodes, and a pinned one.
+katydid_test(sim.crossings_expired_task NICE PROGRAM sim_seeds --crossings --seed 266 --count 1)
+katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

@@ -18,6 +18,7 @@ enum {
     CROSSING_SHARD_COUNT = 3,
     CROSSING_RETRY_COUNT = 2,
     CROSSING_GRACE_MS = 120000, // every job's --expect-within, unless the run has the default grace
+    CROSSING_BRIEF_MS = 10000,  // lifetime of an event that expires during the outage
     CROSSING_POLL_MS = 10000,   // interval at which `status` is asked
 };
 
@@ -40,6 +41,7 @@ struct crossing_job {
     int64_t fired_ms[CROSSING_ROUND_COUNT]; // for a job without parents; CROSSING_NEVER in rounds without one
     size_t changed_node[CROSSING_ROUND_COUNT]; // for a file trigger: where the file changed
     unsigned merged_rounds;                    // bit set of the changes that share the run of a later one
+    unsigned brief_rounds;                     // bit set of the events that expire after CROSSING_BRIEF_MS
     struct crossing_span pause;
     int64_t edited_ms;
 };

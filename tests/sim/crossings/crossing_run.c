@@ -14,6 +14,7 @@ enum {
     EVENT_TTL_MS = 3600 * 1000,
     QUIET_MS = 40000, // the run ends when no command has run for this long, and every grace is over
     END_MS = 90 * 60 * 1000,
+    LASTING_EVENT_SEEDS = 3, // one seed in this many has no events that expire during the outage
     DEFAULT_GRACE_SEEDS = 5, // one seed in this many leaves out --expect-within
 };
 
@@ -78,10 +79,15 @@ static void fire(struct crossing_world *world, size_t round)
         crossing_change_file(world, round, is_odd ? world->odd_task : pick_bit(world->sim, job->nodes));
         return;
     }
+    const struct crossing_span outage = world->history.outage;
+    const bool is_brief = job->trigger == ON_EVENT && world->has_brief_events &&
+                          outage.from_ms != CROSSING_NEVER && outage.until_ms == CROSSING_NEVER;
+    job->brief_rounds |= (unsigned)is_brief << round;
     const struct sim_node *signer = round % 2 ? world->sim->nodes[0] : NULL; // else the operator
-    const struct sim_record record = job->trigger == ON_EVENT
-                                         ? sim_job_emit_as(world->sim, signer, "go", EVENT_TTL_MS)
-                                         : sim_job_run(world->sim, "a");
+    const struct sim_record record =
+        job->trigger == ON_EVENT
+            ? sim_job_emit_as(world->sim, signer, "go", is_brief ? CROSSING_BRIEF_MS : EVENT_TTL_MS)
+            : sim_job_run(world->sim, "a");
     crossing_add_cause(world, &record.id.hash, round);
     submit(world, record);
 }
@@ -238,6 +244,41 @@ static void play(struct crossing_world *world)
     settle(world);
 }
 
+// Returns true if `status` names the first job, and one of its tasks has failed.
+static bool ends_failed(const struct crossing_history *history)
+{
+    bool has_failed = false;
+    for (struct model_task task = {0}; task.round < CROSSING_ROUND_COUNT; task.round++)
+        for (task.task = 0; task.task < CROSSING_NODE_COUNT; task.task++)
+            has_failed |= model_progress_of(history, task).has_failed;
+    return has_failed && history->polls[history->poll_count - 1].named & 1;
+}
+
+// Adds or removes `--spread all` after a failure, and restarts every node. `status` must still name the job.
+// Manual runs and changed files are left out, because they may start again under the new placement.
+static void check_placement_edit(struct crossing_world *world)
+{
+    const struct crossing_history *history = &world->history;
+    struct sim_job *job = &world->definitions[0].job;
+    if (world->sim->failure[0] || history->jobs[0].trigger > ON_EVENT || !ends_failed(history))
+        return;
+    job->spread = job->spread == DEFINITION_SPREAD_ALL ? 0 : DEFINITION_SPREAD_ALL;
+    job->parts = (struct spread){0};
+    job->retry_on = DEFINITION_RETRY_ON_ANY;
+    submit(world, sim_job_define(world->sim, job));
+    run_until(world, now_ms(world) + QUIET_MS);
+    sim_check_disturbed(world->sim);
+    for (size_t i = 0; i < CROSSING_NODE_COUNT; i++) {
+        sim_node_kill(world->sim->nodes[i]);
+        sim_node_start(world->sim->nodes[i]);
+    }
+    sim_run(world->sim, QUIET_MS);
+    crossing_poll_status(world, pick_node(world));
+    if (!sim_rule(world->sim, SIM_RULE_REPORTED, history->polls[history->poll_count - 1].named & 1))
+        sim_fail(world->sim, "%s has failed, but status does not name it after an edit of its placement",
+                 history->jobs[0].name);
+}
+
 struct sim_world_result crossing_run(uint64_t seed)
 {
     struct crossing_world *world = base_alloc(1, sizeof *world);
@@ -245,10 +286,12 @@ struct sim_world_result crossing_run(uint64_t seed)
     world->crossing = crossing_case_of(seed);
     world->history.outage = (struct crossing_span){CROSSING_NEVER, CROSSING_NEVER};
     world->history.has_default_grace = seed % DEFAULT_GRACE_SEEDS == 0;
+    world->has_brief_events = seed % LASTING_EVENT_SEEDS != 0;
     crossing_witness_init(world);
     play(world);
     if (!world->sim->failure[0])
         crossing_check(world, pick_node(world));
+    check_placement_edit(world);
     struct sim_world_result result = sim_world_result_of(world->sim);
     result.job_count = world->history.job_count;
     result.fault_count = world->crossing.values[CROSSING_DISTURBANCE] != DISTURB_NONE;

@@ -46,6 +46,7 @@ struct crossing_world {
     struct crossing_batch *batches;               // owned
     size_t batch_count, batch_capacity;
     int64_t next_poll_ms;
+    bool has_brief_events; // the events that are emitted during the outage expire soon
 };
 
 // crossing_jobs.c: draws the jobs of the case. `focus` is the round of a one-time job.

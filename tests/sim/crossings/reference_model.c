@@ -289,6 +289,19 @@ static void apply_outage(const struct crossing_history *history, struct model_ta
         limit(expectation, MODEL_EXPECTED, "the outage may have outlasted the catch-up window");
 }
 
+// An event waits for a node only until it expires. So does a rollout that the event has started.
+static void apply_expiry(const struct crossing_history *history, struct model_task task,
+                         struct model_expectation *expectation)
+{
+    if (!(history->jobs[task.job].brief_rounds >> task.round & 1))
+        return;
+    if (needs_down_node(history, task) &&
+        expectation->due_ms + CROSSING_BRIEF_MS + MODEL_RACE_MS < history->outage.until_ms)
+        limit(expectation, MODEL_MISSED, "its node was offline until after the event had expired");
+    else
+        limit(expectation, MODEL_EXPECTED, "the event may have expired before a node could start the task");
+}
+
 // A rollout stops when a task fails, or when a node dies after its task has begun. An offline node gets its
 // task when it returns, unless a later rollout has begun.
 static void apply_rollout(const struct crossing_history *history, struct model_task task,
@@ -329,6 +342,7 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     apply_edit(history, task, &expectation);
     apply_busy(history, task, &expectation);
     apply_outage(history, task, &expectation);
+    apply_expiry(history, task, &expectation);
     if (history->jobs[task.job].placement == PLACE_ROLLING)
         apply_rollout(history, task, &expectation);
     return expectation;
