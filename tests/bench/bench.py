@@ -1,7 +1,7 @@
 """The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
   bench.py [--rounds N] [--soak-minutes N] [PART]...
-  parts: runs late next heap queue waiting slots burst starts memory table idle successor http outbound drain
+  parts: runs late next heap queue waiting slots burst starts secrets memory table idle successor http outbound drain
 
 Each round measures katydid and the baseline back to back, so that both see the same background load. The table
 shows both medians, and the median of the per-round ratios. No result causes a failure."""
@@ -236,6 +236,10 @@ def measure_starts(table, rounds):
     starts.measure(table, min(rounds, 3), BUILD)
 
 
+def measure_secrets(table, rounds):
+    starts.measure_secrets(table, rounds, BUILD)
+
+
 # ---- memory ----
 
 def start_idle(path):
@@ -346,7 +350,7 @@ def measure_successor(table, rounds):
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots,
-         "burst": measure_burst, "starts": measure_starts,
+         "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "successor": measure_successor, "http": serving.measure,
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}

@@ -53,11 +53,15 @@ def observe(pids, path, count):
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
 
 
-def run_ours(mark, count):
+def run_ours(mark, count, secret_key=None):
+    """With `secret_key`, each job gets one secret through that key of the job file."""
     agents = fleet.Fleet("starts")
     try:
         node, path = agents.first_node(), agents.path("marks")
         jobs = {f"tick-{i}": {"every": "1s", "run": [mark, path]} for i in range(count)}
+        if secret_key:
+            node.run("secret", "set", "TOKEN", "--node", node.name, stdin=os.urandom(20).hex())
+            jobs = {name: {**job, secret_key: ["TOKEN"]} for name, job in jobs.items()}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         return observe([node.runner, node.network_process()], path, count)
     finally:
@@ -129,3 +133,15 @@ def measure(table, rounds, build):
     ours, bare = pair(highest_rate)
     table.add("every-second jobs, none missed", ours, bare, "", ">= 1.2")
     table.add("  beside clustered Quartz on PostgreSQL", ours, highest_rate_of_quartz(table, build, mark), "", ">= 10")
+
+
+def measure_secrets(table, rounds, build):
+    """Compares jobs that have a secret with the same jobs without one. The order rotates from round to round."""
+    mark = os.path.join(build, "tests", "bench", "bench_mark")
+    keys = collections.deque([None, "secrets", "secret_files"])
+    for _ in range(rounds):
+        cpu_us = {key: run_ours(mark, 300, key).cpu_us for key in keys}
+        table.add("CPU of a run with a secret variable", cpu_us["secrets"], cpu_us[None], "us", "<= 1.3")
+        table.add("CPU of a run with a secret file", cpu_us["secret_files"], cpu_us[None], "us", "<= 1.3")
+        keys.rotate()
+    table.remark("the baseline for runs with a secret is the same 300 every-second jobs without one")

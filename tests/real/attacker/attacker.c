@@ -8,6 +8,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/client/sign.h"
+#include "node/cli/keys/backup_archive.h"
 
 void attacker_fail(const char *text, ...)
 {
@@ -54,15 +55,32 @@ int attacker_put(int argc, char **argv)
     return status;
 }
 
+// open-backup FILE: decrypts a backup with $KATYDID_PASSPHRASE and writes its items to stdout.
+static int open_backup(int argc, char **argv)
+{
+    struct archive archive = {0};
+    (void)argc;
+    const int status = archive_open(&(struct command_line){0}, argv[0], &archive);
+    for (size_t i = 0; status == COMMAND_DONE && i < archive.count; i++)
+        fwrite(archive.items[i].bytes.data, 1, archive.items[i].bytes.size, stdout);
+    archive_close(&archive);
+    return status;
+}
+
 static const struct {
     const char *name;
     int argument_count_min;
     int (*run)(int argc, char **argv);
 } COMMANDS[] = {
-    {"sign", 7, attacker_sign},           {"put", 2, attacker_put},
-    {"push", 3, attacker_push},           {"runner", 2, attacker_runner},
-    {"pester", 4, attacker_pester},       {"sign-needs", 7, attacker_sign_needs},
-    {"sign-node", 6, attacker_sign_node}, {"sign-admission", 5, attacker_sign_admission},
+    {"sign", 7, attacker_sign},
+    {"put", 2, attacker_put},
+    {"open-backup", 1, open_backup},
+    {"push", 3, attacker_push},
+    {"runner", 2, attacker_runner},
+    {"pester", 4, attacker_pester},
+    {"sign-needs", 7, attacker_sign_needs},
+    {"sign-node", 6, attacker_sign_node},
+    {"sign-admission", 5, attacker_sign_admission},
     {"sign-run", 5, attacker_sign_run},
 };
 

@@ -1,0 +1,87 @@
+# test_masking.py - the output of runs with secrets is masked and complete, however the run ends and whatever restarts.
+import os
+import pathlib
+import signal
+
+import fleet
+import fleet_case
+import processes
+
+VALUE = "correct-horse-battery"
+
+
+class Masking(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.node.run("secret", "set", "TOKEN", "--node", self.node.name, stdin=VALUE)
+
+    def add(self, script, *options):
+        self.node.add("job", "--every", "30d", "--secret", "TOKEN", *options, "--shell", script)
+
+    def gate(self, name):
+        """Returns a file, and a shell command that waits until the file exists."""
+        path = pathlib.Path(self.fleet.path(name))
+        return path, f"until [ -e {path} ]; do sleep 0.05; done"
+
+    def output(self):
+        return self.node.run("logs", "job", "--raw", status=None).stdout
+
+    def wait_ended(self):
+        row, = fleet.wait_until(lambda: self.node.ended("job"), 60, "the run has ended")
+        return row["outcome"]
+
+    def test_long_output_is_complete_and_in_order(self):
+        before = processes.open_files_of(self.node.runner) + 1  # the first filter adds an epoll descriptor
+        self.add('seq -f "%g $TOKEN" 50000; printf correct', "--output-limit", "4M")
+        self.node.run("run", "job", "--wait")
+        self.assertTrue(self.output() == "".join(f"{number} ***\n" for number in range(1, 50001)) + "correct")
+        fleet.wait_until(lambda: processes.open_files_of(self.node.runner) <= before, 30, "the run's pipes are closed")
+
+    def test_half_a_value_stays_held_across_a_crash_and_a_hot_upgrade(self):
+        gate, wait = self.gate("gate")
+        self.add(f'printf "one %.13s" $TOKEN; {wait}; echo "${{TOKEN#*horse}} two $TOKEN"; echo "key=<$TOKEN>" > $KATYDID_OUTPUT')
+        self.node.add("next", "--after", "job", "--input", "KEY=job.key:raw", "--shell", 'echo "$KEY"')
+        self.node.run("run", "job")
+        fleet.wait_until(lambda: self.output() == "one ", 30, "the first part is stored")
+        self.node.kill_network_process()
+        self.node.wait_ready()
+        self.node.run("restart")
+        self.node.wait_ready()
+        gate.touch()
+        self.assertEqual((self.wait_ended(), self.output()), ("ok", "one *** two ***\n"))
+        fleet.wait_until(lambda: self.node.ended("next", "ok"), 60, "the downstream job has run")
+        self.assertEqual(self.node.run("logs", "next", "--raw").stdout, "<***>\n")
+
+    def test_a_run_that_ends_behind_a_full_pipe_loses_nothing(self):
+        (gate, wait), pid_file = self.gate("gate"), pathlib.Path(self.fleet.path("pid"))
+        # 90 kB are more than the pipe to the network process holds, but fit into it and the filter's together.
+        self.add(f'echo $$ > {pid_file}; echo start; {wait}; echo $TOKEN; head -c 90000 /dev/zero; echo $TOKEN')
+        self.node.run("run", "job")
+        fleet.wait_until(lambda: self.output() == "start\n", 30, "the run has started")
+        stopped = self.node.network_process()
+        processes.send(stopped, signal.SIGSTOP)
+        gate.touch()
+        fleet.wait_until(lambda: not os.path.exists(f"/proc/{int(pid_file.read_bytes())}"), 30, "the command has exited")
+        processes.send(stopped, signal.SIGKILL)
+        self.node.wait_ready()
+        self.assertEqual(self.wait_ended(), "ok")
+        self.assertTrue(self.output() == "start\n***\n" + "\0" * 90000 + "***\n")
+
+    def test_a_value_cut_off_by_the_time_limit_is_masked(self):
+        printed = pathlib.Path(self.fleet.path("printed"))
+        self.add(f'printf "<%.13s" $TOKEN; touch {printed}; exec sleep 1000', "--timeout", "2s")
+        self.node.run("run", "job")
+        self.assertEqual(self.wait_ended(), "timeout")
+        self.assertIn(self.output(), ["<***"] if printed.exists() else ["<***", ""])
+
+    def test_a_kept_background_process_can_write_on_and_does_not_hold_the_run(self):
+        (gate, wait), done = self.gate("gate"), pathlib.Path(self.fleet.path("done"))
+        self.add(f'({wait}; seq -f "%g $TOKEN" 50000 && touch {done}) & printf "$TOKEN corr"', "--background", "keep")
+        self.node.run("run", "job", "--wait")
+        gate.touch()
+        fleet.wait_until(done.exists, 30, "the background process has written everything")
+        self.assertEqual(self.output(), "*** corr")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
