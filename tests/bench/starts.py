@@ -5,6 +5,7 @@ Both start the same command, which records its due time and start time (bench_ma
 missed run. CPU time covers only the scheduler, not the commands. Without Go, only katydid is measured. The
 sustained rate is also compared with clustered Quartz (quartz.py)."""
 import collections
+import contextlib
 import json
 import os
 import shutil
@@ -15,10 +16,12 @@ import time
 import fleet
 import processes
 import quartz
+import tables
 
 PEER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peer")
 SETTLE_SECONDS = 4
 SECONDS = 8
+SECRET_JOB_COUNT = 100
 RATES = (200, 400, 600, 800, 1000, 1250, 1500, 2000)
 
 Result = collections.namedtuple("Result", "rate missing late_us cpu_us")
@@ -53,15 +56,11 @@ def observe(pids, path, count):
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
 
 
-def run_ours(mark, count, secret_key=None):
-    """With `secret_key`, each job gets one secret through that key of the job file."""
+def run_ours(mark, count):
     agents = fleet.Fleet("starts")
     try:
         node, path = agents.first_node(), agents.path("marks")
         jobs = {f"tick-{i}": {"every": "1s", "run": [mark, path]} for i in range(count)}
-        if secret_key:
-            node.run("secret", "set", "TOKEN", "--node", node.name, stdin=os.urandom(20).hex())
-            jobs = {name: {**job, secret_key: ["TOKEN"]} for name, job in jobs.items()}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         return observe([node.runner, node.network_process()], path, count)
     finally:
@@ -135,13 +134,38 @@ def measure(table, rounds, build):
     table.add("  beside clustered Quartz on PostgreSQL", ours, highest_rate_of_quartz(table, build, mark), "", ">= 10")
 
 
+def cpu_us_of(node):
+    """Returns the CPU time of the agent's two processes from their CPU clocks, which are finer than /proc."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in (node.runner, node.network_process())) * 1e6
+
+
+def start_with_secret(agents, key, mark):
+    """Starts a single-node fleet. Unless `key` is None, each of its jobs gets a secret through that key of the job
+    file."""
+    node = agents.first_node()
+    node.run("secret", "set", "TOKEN", "--node", node.name, stdin=os.urandom(20).hex())
+    job = {"every": "1s", "run": [mark, agents.path("marks")], **({key: ["TOKEN"]} if key else {})}
+    jobs = {f"tick-{i}": job for i in range(SECRET_JOB_COUNT)}
+    node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+    return node
+
+
 def measure_secrets(table, rounds, build):
-    """Compares jobs that have a secret with the same jobs without one. The order rotates from round to round."""
+    """Compares jobs that have a secret with the same jobs without one. The agents run at the same time, so that
+    they see the same background load."""
     mark = os.path.join(build, "tests", "bench", "bench_mark")
-    keys = collections.deque([None, "secrets", "secret_files"])
-    for _ in range(rounds):
-        cpu_us = {key: run_ours(mark, 300, key).cpu_us for key in keys}
-        table.add("CPU of a run with a secret variable", cpu_us["secrets"], cpu_us[None], "us", "<= 1.3")
-        table.add("CPU of a run with a secret file", cpu_us["secret_files"], cpu_us[None], "us", "<= 1.3")
-        keys.rotate()
-    table.remark("the baseline for runs with a secret is the same 300 every-second jobs without one")
+    with contextlib.ExitStack() as stack:
+        nodes = [start_with_secret(stack.enter_context(tables.Agents()), key, mark)
+                 for key in (None, "secrets", "secret_files")]
+        time.sleep(SETTLE_SECONDS)
+        for _ in range(rounds):
+            begin = int(time.time()) + 2
+            time.sleep(begin - 0.1 - time.time())  # just before a burst of starts
+            before = [cpu_us_of(node) for node in nodes]
+            time.sleep(begin + SECONDS - 0.1 - time.time())
+            used = [cpu_us_of(node) - earlier for node, earlier in zip(nodes, before)]
+            counts = [len(read_marks(node.fleet.path("marks"), begin * 1000000, (begin + SECONDS) * 1000000)) for node in nodes]
+            plain, variable, file = (us / max(1, count) for us, count in zip(used, counts))
+            table.add("CPU of a run with a secret variable", variable, plain, "us", "<= 1.3")
+            table.add("CPU of a run with a secret file", file, plain, "us", "<= 1.3")
+    table.remark(f"the baseline for runs with a secret is the same {SECRET_JOB_COUNT} every-second jobs without one")
