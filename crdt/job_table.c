@@ -55,6 +55,7 @@ void table_deinit(struct table *table)
 static void mark_job(struct table *table, struct table_job *job)
 {
     table->generation++;
+    table->secret_generation += job->is_secret;
     if (job->is_changed)
         return;
     job->is_changed = true;

@@ -32,7 +32,8 @@ struct table {
     struct tree jobs;     // struct table_job, by name; the secrets follow the jobs
     struct tree requests; // struct table_run_request, by record id
     struct fingerprint live;
-    uint64_t generation;       // incremented when the records in effect, or their permissions, change
+    uint64_t generation;        // incremented when the records in effect, or their permissions, change
+    uint64_t secret_generation; // like `generation`, for secrets only
     int64_t pruned_ms;         // wall time of the last pruning; records that had expired by then are rejected
     struct table_job *pruning; // next job for table_prune() to examine, or NULL once it has examined all jobs
     // The batch of records whose shared signature was verified last. It is cached because such records

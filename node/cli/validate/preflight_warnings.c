@@ -20,6 +20,7 @@ struct check {
 void warnings_deinit(struct warnings *warnings)
 {
     demand_nodes_deinit(&warnings->nodes);
+    secrets_deinit(&warnings->secrets);
 }
 
 PRINTF_LIKE(2, 3)
@@ -110,6 +111,7 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
     }
     if (warnings->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         check_local(&check);
+    (void)secret_warnings_check(session, &warnings->secrets, definition);
     return count;
 }
 

@@ -8,6 +8,7 @@
 #define NODE_CLI_VALIDATE_PREFLIGHT_WARNINGS_H
 
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/secret_warnings.h"
 
 enum {
     WARNINGS_NOTICE_COUNT_MAX = 10, // maximum number of warnings per command
@@ -16,6 +17,7 @@ enum {
 
 struct warnings { // state shared by all jobs of one command; starts zeroed
     struct demand_nodes nodes;
+    struct verified_secrets secrets;
     size_t notice_count;
     uint64_t waited_ms;
     char last_user[NAME_SIZE]; // last user found on this machine; saves repeated lookups

@@ -4,6 +4,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "crdt/permission_check.h"
+#include "crdt/secret_reach.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
@@ -408,7 +409,8 @@ static bool has_next_step(const char *problem)
                                              REASON_GROUP_BLOCKED,
                                              REASON_FAILED_ON_OFFLINE_NODE,
                                              REASON_HEALTH_REPORTS_DROPPED,
-                                             REASON_NO_PEER_ONLINE};
+                                             REASON_NO_PEER_ONLINE,
+                                             REASON_SECRET_NOT_SEALED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;
@@ -492,6 +494,47 @@ static void find_missing_features(const struct api *api, struct found *found)
     }
 }
 
+// Returns what keeps the job from using the secret, or an empty reason. A node without the secret is no
+// problem if the secret's selection leaves it out and the job runs elsewhere.
+static struct reason check_secret(const struct api *api, const struct job *job, const char *secret_name)
+{
+    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+    const char *namespace_name = reach.definition->namespace_name;
+    struct table_job *entry = table_find_secret(&api->self->table, namespace_name, secret_name);
+    char full[NAME_JOB_SIZE];
+    name_join_job(namespace_name, secret_name, full);
+    const char *name = name_short_job(full);
+    if (!entry || !entry->active)
+        return reason_make(REASON_SECRET_UNKNOWN, name, name);
+    const struct node_id signer = table_record_signer(entry->active);
+    if (!table_job_is_runnable(entry) ||
+        permission_has_expired(&api->self->authority, &signer, api->self->wall_ms))
+        return reason_make(REASON_SECRET_SIGNER_DENIED, name, name);
+    const struct secret *secret = table_job_secret(entry);
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));)
+        if (!secret_find_recipient(secret, &node->id) &&
+            (!reach.secrets || secret_selects(&secret->selection, node)))
+            return reason_make(REASON_SECRET_NOT_SEALED, name, node->name);
+    return (struct reason){0};
+}
+
+// Reports each job's first unusable secret, before a run is denied for it.
+static void find_missing_secrets(const struct api *api, struct found *found)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem)
+            continue;
+        const struct definition *definition = jobs_definition(api->jobs, job);
+        struct reason problem = {0};
+        for (size_t k = 0; k < definition->secret_count && !problem.packed[0]; k++)
+            problem = check_secret(api, job, definition->secrets[k].name);
+        if (problem.packed[0])
+            add_problem(found, about_job(job),
+                        reason_make(REASON_FINDING_JOB_PROBLEM, job->name, problem.packed));
+    }
+}
+
 static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
@@ -549,5 +592,6 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     // Job problems come last, because there may be thousands and they would crowd out the others.
     find_unhealthy(api, query, &found);
     find_missing_features(api, &found);
+    find_missing_secrets(api, &found);
     add_rest(&found);
 }

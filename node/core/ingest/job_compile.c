@@ -304,8 +304,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.has_circuit_breaker = definition->pause_after != 0;
     job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     job->spec.fanout_kind = (uint8_t)definition->fanout.kind;
-    job->spec.runs_anywhere =
-        !definition_chooses_nodes(definition) && !definition->demand.count && !definition->need_count;
+    job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
+                              !definition->need_count && !definition->secret_count;
     if (is_new_schedule) {
         job->spec.signed_since = definition->since;
         job->spec.since = effective_since(ingest, definition->since);

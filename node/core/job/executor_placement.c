@@ -249,6 +249,10 @@ struct reason placement_explain(const struct jobs *jobs, const struct job *job,
     const char *feature = jobs_find_missing_feature(jobs->fleet, jobs_definition(jobs, job), node);
     if (feature)
         return reason_make(REASON_OWNER_TOO_OLD, feature, fleet_node_name(jobs->fleet, node));
+    const struct directory_node *entry = directory_find(&jobs->self->directory, node);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    if (entry && reach.secrets && jobs_selects(&reach, entry) && !jobs_reaches(&reach, entry))
+        return jobs_explain_secrets(jobs, reach.definition, entry);
     enum reason_code code = !fleet_is_counted(jobs->fleet, node) ? REASON_NODE_OFFLINE
                             : !fleet_may_own(jobs->fleet, node)  ? REASON_NODE_UNAVAILABLE
                                                                  : REASON_NODE_NOT_ALLOWED;

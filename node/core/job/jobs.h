@@ -175,7 +175,7 @@ struct job_spec {
     uint8_t fanout_kind; // enum spread_kind
     bool is_paused;      // paused by an operator
     bool is_per_node;    // `spread: all`: every matching node schedules its own occurrences
-    bool runs_anywhere;  // no node selector, resource demand or required feature
+    bool runs_anywhere;  // no node selector, resource demand, secret or required feature
     bool needs_clock;    // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
@@ -374,6 +374,8 @@ struct jobs_reach {
     bool is_beyond_scope;
     struct permission_reach scope;       // the nodes on which the signer may run jobs
     const struct definition *definition; // NULL if the job runs anywhere (struct job_spec)
+    // The table with the job's secrets if nodes that lack one are passed over, otherwise NULL
+    const struct table *secrets;
     const struct fleet *fleet;
     uint64_t zone_rules; // the rules that count for the job's time zone if nodes disagree on it, otherwise 0
 };
@@ -420,7 +422,10 @@ const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
 // Returns a feature that the job needs and the node has not announced, or NULL if there is none.
 const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
                                       const struct node_id *node);
-// Returns true if the node would be eligible for the job if it had all features.
+// Returns why the node cannot read one of the job's secrets, or an empty reason if it can read all.
+struct reason jobs_explain_secrets(const struct jobs *jobs, const struct definition *definition,
+                                   const struct directory_node *node);
+// Returns true if the node would be eligible for the job if it had all features and secrets.
 bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *node);
 // Returns true if the node matches the job's selector, its signer's scope and its resource demand, and has
 // the features that the job needs.

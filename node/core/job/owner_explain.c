@@ -104,6 +104,9 @@ static struct reason explain_node(const struct explainer *state, const struct di
     const char *feature = jobs_find_missing_feature(jobs->fleet, state->definition, &node->id);
     if (feature)
         return reason_make(REASON_OWNER_TOO_OLD, feature, node->name);
+    const struct reason no_secret = jobs_explain_secrets(jobs, state->definition, node);
+    if (no_secret.packed[0] && jobs_reach_of(jobs, state->job).secrets)
+        return no_secret;
     if (!jobs_runs_on(jobs, state->job, &node->id))
         return reason_make(REASON_NODE_OUT_OF_SCOPE, node->name);
     if (!is_self && fleet_is_offline(jobs->fleet, &node->id))

@@ -96,6 +96,7 @@ struct hash owner_view_hash(const struct jobs *jobs)
     struct hasher hasher;
     hasher_start(&hasher, "katydid-owner-view-1");
     hasher_add_u64(&hasher, jobs->self->directory.generation);
+    hasher_add_u64(&hasher, jobs->self->table.secret_generation);
     hasher_add_u64(&hasher, jobs->self->zones.change_count);
     for (size_t i = 0; jobs->self->zones.differing_count && i < MEMBER_ZONE_RULES_COUNT_MAX; i++)
         hasher_add_u64(&hasher, jobs->self->zones.announced.rules[i]);

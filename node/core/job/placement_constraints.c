@@ -1,12 +1,15 @@
-// placement_constraints.c - decides which nodes may run a job: scope, labels, names, resources and features.
+// placement_constraints.c - decides which nodes may run a job: scope, labels, names, resources, features and
+// secrets.
 #include "node/core/job/jobs.h"
 
 #include "crdt/authority_log.h"
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
+#include "crdt/secret_reach.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
 #include <string.h>
@@ -25,6 +28,40 @@ const char *jobs_find_missing_feature(const struct fleet *fleet, const struct de
     return features ? features_find_missing(features, definition) : NULL;
 }
 
+struct reason jobs_explain_secrets(const struct jobs *jobs, const struct definition *definition,
+                                   const struct directory_node *node)
+{
+    const struct table *table = &jobs->self->table;
+    const char *missing = secret_find_missing(table, definition, &node->id);
+    char full[NAME_JOB_SIZE];
+    if (!missing)
+        return (struct reason){0};
+    name_join_job(definition->namespace_name, missing, full);
+    const char *name = name_short_job(full);
+    return secret_find(table, definition->namespace_name, missing)
+               ? reason_make(REASON_SECRET_NOT_SEALED, name, node->name)
+               : reason_make(REASON_SECRET_UNKNOWN, name, name);
+}
+
+// Returns true if the job's runs go only to nodes that have its secrets: some node that it selects has them
+// all, online or not. Otherwise, and in a job for every node, the runner denies the run and says why.
+static bool follows_secrets(const struct jobs *jobs, const struct jobs_reach *reach)
+{
+    const struct definition *definition = reach->definition;
+    const struct table *table = &jobs->self->table;
+    if (!definition || !definition->secret_count || definition->spread == DEFINITION_SPREAD_ALL ||
+        definition->fanout.kind == SPREAD_ROLLING)
+        return false;
+    const struct secret *first = secret_find(table, definition->namespace_name, definition->secrets[0].name);
+    for (size_t i = 0; first && i < first->recipient_count; i++) {
+        const struct directory_node *node = directory_find(&jobs->self->directory, &first->recipients[i].id);
+        if (node && jobs_selects(reach, node) && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT &&
+            !secret_find_missing(table, definition, &node->id))
+            return true;
+    }
+    return false;
+}
+
 // Computes the constraints on which nodes may run the job. A job whose signer is revoked still matches nodes:
 // it may not run, but it needs an owner to report that. A deleted job that still has a run in progress
 // matches no node.
@@ -40,6 +77,7 @@ struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
     reach.scope = permission_reach_of(&jobs->self->authority, &job->spec.signer, number);
     reach.definition = job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
     reach.zone_rules = zone_agreement_rules(jobs, job);
+    reach.secrets = follows_secrets(jobs, &reach) ? &jobs->self->table : NULL;
     return reach;
 }
 
@@ -59,8 +97,11 @@ bool jobs_selects(const struct jobs_reach *reach, const struct directory_node *n
 
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node)
 {
-    return jobs_selects(reach, node) &&
-           !(reach->definition && jobs_find_missing_feature(reach->fleet, reach->definition, &node->id));
+    if (!jobs_selects(reach, node))
+        return false;
+    return !reach->definition ||
+           (!jobs_find_missing_feature(reach->fleet, reach->definition, &node->id) &&
+            !(reach->secrets && secret_find_missing(reach->secrets, reach->definition, &node->id)));
 }
 
 bool jobs_admits_owner(const struct jobs_reach *reach, const struct directory_node *node)

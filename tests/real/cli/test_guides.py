@@ -16,7 +16,8 @@ import fleet
 import network
 import fleet_case
 
-GUIDES = ("install", "jobs", "dependencies", "queues", "fleets", "alerts", "migrating", "troubleshooting", "security")
+GUIDES = ("install", "jobs", "dependencies", "queues", "fleets", "alerts", "migrating", "troubleshooting", "security",
+          "secrets")
 COVERED_ELSEWHERE = ("http-api",)  # real.http runs its recipes
 BLOCK = re.compile(r"(<!-- not run by the guide test: .* -->\n)?```(\w*)\n((?:.*\n)*?)```")
 

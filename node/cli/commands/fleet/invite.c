@@ -8,6 +8,7 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
@@ -72,6 +73,21 @@ static int load_key(struct inviting *inviting)
     return COMMAND_DONE;
 }
 
+// Names the secrets that the replacement will lack.
+static int notice_secrets(struct session *session, const struct directory_node *node)
+{
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    RETURN_IF_ERROR(secrets_load(session, &secrets));
+    json_auto_t *held = secrets_list_exposed(&secrets, &session->trust.log, &node->id);
+    AUTO_FREE char *names = secrets_join(held);
+    if (names[0])
+        print_notice(
+            "after the join, run `katydid secret sync` to give the new node these secrets, or rotate them "
+            "if the old node may be in other hands: %s",
+            names);
+    return COMMAND_DONE;
+}
+
 // Handles --replace. The new node inherits the old node's name, labels and role, and the old node's key is
 // revoked when the new one joins.
 static int plan_replacement(const struct command_line *line, struct inviting *inviting)
@@ -97,7 +113,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
         return print_failure(
             "%s admitted too many nodes to be expelled by an invite; run `katydid expel %s` first",
             node->name, node->name);
-    return COMMAND_DONE;
+    return notice_secrets(&inviting->session, node);
 }
 
 static void add_address(struct token *token, const char *text, bool *all_local)

@@ -10,6 +10,7 @@
 #include "node/calendar/text/explain.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/text/phrase.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -22,6 +23,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/join_key.h"
+#include "node/cli/validate/secret_warnings.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 
@@ -322,7 +324,29 @@ static int check_cycles(const struct job_set *set)
     return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : COMMAND_DONE;
 }
 
-static void check_all(const struct job_set *set, size_t max, bool is_json)
+// Warns of secrets that the fleet cannot supply, if an agent runs here. Returns true if there was a warning.
+static bool warn_of_secrets(const struct command_line *line, const struct job_set *set)
+{
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    size_t secret_count = 0, warning_count = 0;
+    for (size_t i = 0; i < set->job_count; i++)
+        secret_count += set->jobs[i].definition.secret_count;
+    if (!secret_count)
+        return false;
+    AUTO_FREE char *directory = location_agent(line);
+    if (!client_open_quietly(directory, &session.client) ||
+        trust_open(line, &session.client, &session.trust) != COMMAND_DONE ||
+        secrets_load(&session, &secrets) != COMMAND_DONE) {
+        print_notice("secrets were not checked, because that needs a running agent");
+        return false;
+    }
+    for (size_t i = 0; i < set->job_count; i++)
+        warning_count += secret_warnings_check(&session, &secrets, &set->jobs[i].definition);
+    return warning_count > 0;
+}
+
+static void check_all(const struct job_set *set, size_t max, bool is_json, bool lacks_secrets)
 {
     json_auto_t *jobs = json_array();
     for (size_t i = 0; i < set->job_count; i++) {
@@ -335,7 +359,10 @@ static void check_all(const struct job_set *set, size_t max, bool is_json)
         document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
     else
         print_line("%s, all fine%s", print_count(set->job_count, "job").text,
-                   json_array_size(clashes) ? " except for the clashes" : "");
+                   json_array_size(clashes)
+                       ? (lacks_secrets ? " except for the clashes and secrets" : " except for the clashes")
+                   : lacks_secrets ? " except for the secrets"
+                                   : "");
 }
 
 int commands_check(const struct command_line *line)
@@ -349,6 +376,6 @@ int commands_check(const struct command_line *line)
     RETURN_IF_ERROR(check_cycles(&set));
     RETURN_IF_ERROR(join_key_choose(set.jobs, set.job_count, NULL, &set.arena));
     job_set_warn_of_groups(&set);
-    check_all(&set, max, command_line_has(line, "json"));
+    check_all(&set, max, command_line_has(line, "json"), warn_of_secrets(line, &set));
     return COMMAND_DONE;
 }

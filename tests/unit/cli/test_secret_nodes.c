@@ -1,0 +1,74 @@
+// test_secret_nodes.c - the choice of a secret's recipients in fleets that are too large or too odd for real
+// agents.
+#include "node/cli/commands/secrets/secret.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static struct secret_command command;
+static struct directory_node nodes[SECRET_NODE_COUNT_MAX + 1];
+static struct secret_nodes found;
+
+// Fills the directory with `count` peers. It borrows them, so it is never freed.
+static void make_fleet(size_t count)
+{
+    static char names[COUNT_OF(nodes)][16];
+    directory_init(&command.session.directory);
+    for (size_t i = 0; i < count; i++) {
+        snprintf(names[i], sizeof names[i], "n%u", (uint16_t)i);
+        nodes[i] = (struct directory_node){
+            .id = {{(uint8_t)(i >> 8), (uint8_t)i}}, .name = names[i], .runner_key = {{9}}};
+        tree_add(&command.session.directory.nodes, &nodes[i].by_id, &nodes[i].id);
+    }
+}
+
+static int find(struct secret_selection selection)
+{
+    const struct secret secret = {.namespace_name = "main", .name = "token", .selection = selection};
+    return secret_nodes_find(&command, &secret, NULL, &found);
+}
+
+static void more_than_512_nodes_are_refused(void **state)
+{
+    (void)state;
+    make_fleet(SECRET_NODE_COUNT_MAX + 1);
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_FAILED);
+    nodes[0].is_revoked = true;
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
+    assert_int_equal(found.count, SECRET_NODE_COUNT_MAX);
+}
+
+static void a_contested_name_is_doubtful_and_selects_only_its_holder(void **state)
+{
+    (void)state;
+    make_fleet(3);
+    nodes[1].name = nodes[0].name;
+    nodes[1].has_lost_name = true;
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
+    assert_true(found.items[0].doubt && found.items[1].doubt && !found.items[2].doubt);
+    assert_int_equal(find((struct secret_selection){.nodes = &nodes[0].name, .node_count = 1}), COMMAND_DONE);
+    assert_true(found.count == 1 && found.items[0].node == &nodes[0] && found.items[0].doubt);
+}
+
+static void an_unusable_runner_key_does_not_block_the_other_nodes(void **state)
+{
+    (void)state;
+    make_fleet(2);
+    nodes[0].runner_key = (struct public_key){{1}};
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
+    assert_true(found.count == 1 && found.items[0].node == &nodes[1]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(more_than_512_nodes_are_refused),
+        cmocka_unit_test(a_contested_name_is_doubtful_and_selects_only_its_holder),
+        cmocka_unit_test(an_unusable_runner_key_does_not_block_the_other_nodes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
