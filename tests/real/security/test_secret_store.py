@@ -35,15 +35,18 @@ class Secrets(fleet_case.FleetCase):
     def add(self, name, *options):
         """Adds a job that prints the digest of the secret TOKEN."""
         return self.nas.run("add", name, *fleet.USER, *RARELY, "--secret-file", "TOKEN", *options, "--shell",
-                            'sha256sum < "$TOKEN"')
+                            'sha256sum < "$TOKEN_FILE"')
 
     def wait_for(self, node, job, version):
         """Waits until `node` has the job and this version of TOKEN."""
         fleet.wait_until(lambda: self.listed(node).get("TOKEN", {}).get("version") == version
                          and node.run("show", job, status=None).returncode == fleet.DONE, 30, f"{node} has the records")
 
+    def output_of(self, node, job):
+        return node.run("logs", node.ask("run", job, "--wait")["run"], "--follow").stdout
+
     def assert_reads(self, node, job, value):
-        self.assertIn(digest(value), node.run("run", job, "--wait").stdout)
+        self.assertIn(digest(value), self.output_of(node, job))
 
     def assert_denied(self, node, job, code):
         row = node.ask("run", job, "--wait", status=fleet.FAILED)
@@ -160,7 +163,7 @@ class OneNode(Secrets):
         new.start()
         self.assert_denied(new, "fetch", "secret_not_sealed")
         new.run("secret", "sync", "--yes")
-        self.assertIn("the only copy", new.run("run", "fetch", "--wait").stdout)
+        self.assertIn("the only copy", self.output_of(new, "fetch"))
 
 
 class SeveralNodes(Secrets):

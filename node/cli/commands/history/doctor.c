@@ -80,15 +80,32 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_zones(doctor);
 }
 
-// Reports the agent's problems that are not about jobs. The agent sends a list of limited length, with job
-// problems last. If that list is truncated and contains no job problem, some node problems may be missing
-// too.
+// Reports a job's unusable secret. The job checks would notice it only after a run was denied.
+static void report_secret(struct doctor_context *doctor, const struct control_problem *problem)
+{
+    const char *text = problem->text;
+    if (doctor->job && strcmp(name_short_job(doctor->job), name_short_job(problem->subject)) != 0)
+        return;
+    if (reason_code(text) != REASON_FINDING_JOB_PROBLEM ||
+        !(reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
+          reason_find(text, REASON_SECRET_SIGNER_DENIED)))
+        return;
+    report_add(&doctor->report, &(struct report_finding){.kind = "secret", .needs_action = true}, "%s",
+               doctor_text(doctor, text).text);
+    report_command(&doctor->report, "katydid secret list");
+}
+
+// Reports the agent's problems that the job checks do not find. The agent sends a list of limited length,
+// with job problems last. If that list is truncated and contains no job problem, some node problems may be
+// missing too.
 static void report_problems(struct doctor_context *doctor)
 {
     const size_t listed = MIN_OF(doctor->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
     for (size_t i = 0; i < listed; i++)
         if (!is_of_job(&doctor->problems[i]))
             report_problem(doctor, &doctor->problems[i]);
+        else
+            report_secret(doctor, &doctor->problems[i]);
     if (doctor->problem_count > listed && !is_of_job(&doctor->problems[listed - 1]))
         report_skipped(&doctor->report, "further problems that `katydid status` does not list");
 }

@@ -81,7 +81,8 @@ static const char *find_doubt(const struct secret_command *command, const struct
     return node->has_restricted_invite ? "a restricted key invited it" : NULL;
 }
 
-// Returns false for a low-order point, which a joining node may present to make every sealing fail.
+// Returns false for the zero key of a disputed admission, and for any other low-order point, which a joining
+// node may present to make every sealing fail.
 static bool has_usable_key(const struct directory_node *node)
 {
     uint8_t shared[DH_SIZE];
@@ -101,8 +102,8 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
         if (!secret_selects(&secret->selection, node))
             has_skipped_worker |= secret_selects(&with_workers, node);
         else if (!has_usable_key(node))
-            print_notice("%s is left out: its runner key is unusable; replace it with `katydid invite "
-                         "--replace %s`",
+            print_notice("%s is left out: its runner key is disputed or unusable; see `katydid status`, or "
+                         "replace it with `katydid invite --replace %s`",
                          node->name, node->name);
         else if (node->shares_use && !(before && secret_find_recipient(before, &node->id)))
             print_notice(

@@ -57,8 +57,9 @@ static int set_up(void **state)
     support_dir_make(world.path);
     world.directory = open(world.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const struct envelope_signer node = support_signer(NULL, SUPPORT_NODE);
-    const struct verified_initial initial = {.pin = {.fleet = world.fx.trust.fleet, .node_key = node.key},
-                                             .genesis = buffer_view(&world.fx.trust.genesis)};
+    const struct verified_initial initial = {
+        .pin = {.fleet = world.fx.trust.fleet, .node_key = node.key, .node_name = "nas"},
+        .genesis = buffer_view(&world.fx.trust.genesis)};
     assert_int_equal(verified_create(world.directory, &initial), 0);
     assert_int_equal(runner_key_save(world.directory, &RUNNER_KEY), 0);
     world.self = (struct secret_reader){node_id_of(&node.key), dh_public_of(&RUNNER_KEY)};
