@@ -88,7 +88,7 @@ class OneNode(Secrets):
             self.set("TOKEN", typed)
             self.assert_reads(self.nas, "TOKEN", stored)
         self.set("other", "value")
-        self.assertEqual([job["name"] for job in self.nas.ask("jobs")["items"]], ["TOKEN"])
+        self.assertEqual([job["name"] for job in self.nas.ask("jobs")], ["TOKEN"])
         self.assertEqual(self.listed()["TOKEN"]["jobs"], ["TOKEN"])
         self.nas.stop()
         self.nas.start()
@@ -175,9 +175,9 @@ class SeveralNodes(Secrets):
         self.wait_for(pi, "everywhere", 1)
         self.wait_for_finding("secret TOKEN is not sealed to pi; run `katydid secret sync`")
         self.assertEqual(self.nas.ask("run", "anywhere", "--wait")["node"], "nas")
-        self.nas.run("run", "everywhere", "--wait", status=fleet.FAILED)
-        self.assertEqual([(row["node"], row["reason_code"]) for row in pi.ended("everywhere", "denied") if row["node"] == "pi"],
-                         [("pi", "secret_not_sealed")])
+        tasks = self.nas.run("run", "everywhere", "--wait", status=fleet.FAILED).stdout
+        self.assertRegex(tasks, r"node nas +ok")
+        self.assertRegex(tasks, r"node pi +denied .*katydid secret sync")
 
         self.assertEqual(self.nas.ask("secret", "set", "TOKEN", stdin="rotated")["left_out"], ["pi"])
         self.assertIn("new node pi", self.nas.run("secret", "sync", status=fleet.FAILED).stderr)
