@@ -52,10 +52,12 @@ bool directory_node_may_admit(const struct directory_node *node)
     return false;
 }
 
-bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name)
+bool directory_node_fires(const struct directory_node *node, const struct definition *definition,
+                          const struct definition_trigger *trigger)
 {
-    return labels_cover(&node->labels, where) &&
-           (!name[0] || (!node->has_lost_name && strcmp(name, node->name) == 0));
+    return labels_cover(&node->labels, &trigger->where) &&
+           (trigger->node[0] ? !node->has_lost_name && strcmp(trigger->node, node->name) == 0
+                             : !node->is_worker || definition_allows_workers(definition));
 }
 
 bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition)

@@ -6,6 +6,7 @@
 #include "crdt/directory_record.h"
 
 struct definition;
+struct definition_trigger;
 
 enum { DIRECTORY_NODE_WEIGHT = 100 }; // weight of a node that has no node record
 
@@ -51,9 +52,11 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
 // Returns true if any record makes the node a peer. A later change of role does not count, or a stolen node
 // could unseat the nodes that it admitted by becoming a worker.
 bool directory_node_may_admit(const struct directory_node *node);
-// Returns true if the node has all labels of `where` and, unless `name` is empty, holds that name. A node
-// that has lost its name to another node does not hold it.
-bool directory_node_matches(const struct directory_node *node, const struct labels *where, const char *name);
+// Returns true if the node's events, or its joining and leaving, may fire this trigger of the job. The node
+// must have the trigger's labels and, if the trigger names a node, hold that name. A worker must also be
+// named by the trigger, unless the job may run on workers.
+bool directory_node_fires(const struct directory_node *node, const struct definition *definition,
+                          const struct definition_trigger *trigger);
 // Returns true if the definition selects the node by its current name, labels and role.
 bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition);
 // Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.

@@ -101,7 +101,12 @@ static size_t find_victim(const struct event_set *set, const struct node_id *sig
         for (size_t i = set->count; i-- > 0;)
             if (node_id_equal(&set->items[i]->signer, signer))
                 return i;
-    return set->count >= LIMIT_EVENT_COUNT_MAX ? set->count - 1 : SIZE_MAX;
+    if (set->count < LIMIT_EVENT_COUNT_MAX)
+        return SIZE_MAX;
+    for (size_t i = set->count; i-- > 0;)
+        if (set->items[i]->is_from_worker)
+            return i;
+    return set->count - 1;
 }
 
 static void insert_item(struct event_set *set, struct event_set_item *item)
@@ -191,6 +196,7 @@ static int identify(const struct event_set *set, struct arrival *arrival)
     if (!operator_ && !node)
         return EVENT_SET_SIGNER_UNKNOWN;
     arrival->item.is_from_node = node != NULL;
+    arrival->item.is_from_worker = node && node->is_worker;
     arrival->key = node ? &node->key : &operator_->key;
     arrival->item.id = envelope_id(&arrival->envelope, &trust->log->fleet, arrival->key);
     const struct event_set_item *stored = event_set_find(set, &arrival->item.id.hash);
@@ -204,6 +210,8 @@ static int check_capacity(const struct event_set *set, const struct event_set_it
     size_t victim = find_victim(set, &item->signer);
     if (victim == SIZE_MAX)
         return 0;
+    if (item->is_from_worker != set->items[victim]->is_from_worker)
+        return item->is_from_worker ? EVENT_SET_FULL : 0;
     const struct reconcile_item key = key_of(item), other = key_of(set->items[victim]);
     return reconcile_item_compare(&key, &other) < 0 ? 0 : EVENT_SET_FULL;
 }

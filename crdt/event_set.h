@@ -7,7 +7,8 @@
 //
 // The set is bounded. In (stamp, record id) order it keeps the first EVENT_SET_SIGNER_COUNT_MAX events per
 // signer and the first LIMIT_EVENT_COUNT_MAX overall. In an event storm, older events stay, newer ones are
-// rejected before the signature check, and all nodes converge on the same set.
+// rejected before the signature check, and all nodes converge on the same set. In the overall order, workers'
+// events come after all others, so they never displace one.
 //
 // The payload stays in the envelope; only the runner reads it. The set copies the records; pointers to items
 // are valid until the set changes.
@@ -25,7 +26,8 @@ struct event_set_item {
     struct record_id id;
     struct node_id signer;
     bool is_from_node; // true if signed by a node, false if by an operator
-    bool is_denied;    // the signer has since lost permission, so the event triggers nothing
+    bool is_from_worker;
+    bool is_denied; // the signer has since lost permission, so the event triggers nothing
     uint64_t stamp;
     uint64_t authority_number;
     int64_t expires_ms;

@@ -225,7 +225,7 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
                       uint64_t age_ms)
 {
     const struct members_node *voucher = members_find(&gossip->members, from);
-    if (!voucher || !members_is_trusted(voucher) || voucher == node ||
+    if (!voucher || !members_is_witness(voucher) || voucher == node ||
         members_is_self(&gossip->members, node) || age_ms > detector_fresh_ms(gossip) ||
         age_ms > gossip->now_ms || node->state == MEMBERS_LEFT)
         return;
@@ -512,7 +512,7 @@ static void recount_accusers(struct gossip *gossip)
     gossip->unconfirmed_count = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         const struct members_node *node = gossip->members.nodes[i];
-        trusted += members_is_trusted(node);
+        trusted += members_is_witness(node) || (members_is_self(&gossip->members, node) && node->is_worker);
         gossip->unconfirmed_count += members_is_live(node) && !node->confirmed;
     }
     size_t needed = suspicion_accusers_needed(trusted);

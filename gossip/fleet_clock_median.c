@@ -3,9 +3,14 @@
 
 #include "gossip/state.h"
 
+static bool is_voter(const struct members_node *node)
+{
+    return members_is_counted(node) && node->clock_trusted && !node->is_worker;
+}
+
 static bool has_usable_clock(const struct members_node *node)
 {
-    return members_is_counted(node) && node->clock_trusted && !node->clock_doubted && node->clock.known;
+    return is_voter(node) && !node->clock_doubted && node->clock.known;
 }
 
 void gossip_forget_clocks(struct gossip *gossip)
@@ -29,7 +34,7 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node))
             continue;
-        clock.unmeasured_count += members_is_counted(node) && node->clock_trusted && !node->clock.known;
+        clock.unmeasured_count += is_voter(node) && !node->clock.known;
         if (!has_usable_clock(node) || (any_kept && !node->clock_synced))
             continue;
         offsets[count++] = &node->clock;

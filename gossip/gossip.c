@@ -206,7 +206,9 @@ static void apply_sender_info(struct gossip *gossip, struct members_node *node,
     // sender.
     if (is_listed && node->state == MEMBERS_DEAD) {
         detector_check(gossip, node, NULL);
-        probe_add_helper(&gossip->probe, &node->id, &record->from, gossip->now_ms);
+        const struct members_node *sender = members_find(&gossip->members, &record->from);
+        if (!sender || !sender->is_worker)
+            probe_add_helper(&gossip->probe, &node->id, &record->from, gossip->now_ms);
     }
 }
 
@@ -356,6 +358,23 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
     detector_reset_timer(gossip, node);
     node->reached = *address;
     detector_check(gossip, node, NULL);
+}
+
+void gossip_check(struct gossip *gossip, const struct node_id *id)
+{
+    struct members_node *node = members_find(&gossip->members, id);
+    if (node && members_is_trusted(node) && !members_is_self(&gossip->members, node) &&
+        gossip->now_ms - node->contact_ms >= gossip->interval_ms)
+        detector_check(gossip, node, NULL);
+}
+
+void gossip_set_worker(struct gossip *gossip, const struct node_id *id, bool is_worker)
+{
+    struct members_node *node = members_find(&gossip->members, id);
+    if (!node || node->is_worker == is_worker)
+        return;
+    node->is_worker = is_worker;
+    members_touch(&gossip->members, node);
 }
 
 void gossip_set_admitted(struct gossip *gossip, size_t count)

@@ -83,6 +83,10 @@ void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, st
 void gossip_stream_active(struct gossip *gossip, const struct node_id *from, const struct node_id *via);
 // Reports that a packet to this node could not be sent (no route, or rejected by the kernel).
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to);
+// Probes a member that is considered alive, unless it has answered within the last probe interval.
+void gossip_check(struct gossip *gossip, const struct node_id *id);
+// Sets the role of a member, if it is in the list.
+void gossip_set_worker(struct gossip *gossip, const struct node_id *id, bool is_worker);
 
 // A verified membership record: from a peer, from storage or just signed locally.
 struct gossip_record {

@@ -157,6 +157,8 @@ void relay_begin(struct gossip *gossip, const struct packet_builder_target *requ
         .is_search = !request->wait_ms,
         .is_doubted = packet_find_item(request->items, RUMOR_SUSPICION, &suspicion),
     };
+    if (members_find(&gossip->members, &gossip->members.self)->is_worker)
+        return; // the requester would refuse the reply
     struct members_node *node = members_find(&gossip->members, &request->target);
     if (!node || members_is_self(&gossip->members, node) || !members_address(node, &relay.ping.pinged) ||
         relays->count == RELAY_COUNT_MAX) {

@@ -100,6 +100,11 @@ bool members_is_counted(const struct members_node *node)
     return node->confirmed && members_is_live(node);
 }
 
+bool members_is_witness(const struct members_node *node)
+{
+    return members_is_trusted(node) && !node->is_worker;
+}
+
 bool members_is_trusted(const struct members_node *node)
 {
     return node->confirmed && node->state == MEMBERS_ALIVE;

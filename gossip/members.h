@@ -46,6 +46,7 @@ struct members_node {
     // The member has not sent an ack since our address changed, so each ping to it carries our alive record
     bool is_behind;
     bool confirmed;
+    bool is_worker;      // from the node directory; see members_is_witness()
     uint64_t contact_ms; // time of the member's last ack, to us or as reported by another member; 0 if none
     // Time at which the member last went from unheard to known to be alive (`confirmed`)
     uint64_t confirmed_ms;
@@ -144,9 +145,10 @@ bool members_is_live(const struct members_node *node);
 // Returns true if the member can own jobs or store their history: it has been heard from, directly or through
 // a peer, and is alive or suspect.
 bool members_is_counted(const struct members_node *node);
-// Returns true if the member has been heard from and is alive, so its reports about other members are
-// accepted.
+// Returns true if the member has been heard from and is alive.
 bool members_is_trusted(const struct members_node *node);
+// Returns true if the member is trusted and no worker, so its reports about other members are accepted.
+bool members_is_witness(const struct members_node *node);
 
 // Returns the signed statement by `accuser` that `node` may be dead, or NULL if there is none that refers to
 // the node's current alive record.

@@ -33,7 +33,7 @@ bool routes_needs_stream(const struct members *members, const struct members_nod
 bool routes_can_help(const struct members *members, const struct members_node *helper,
                      const struct members_node *target)
 {
-    return helper != target && members_is_trusted(helper) && !members_is_self(members, helper) &&
+    return helper != target && members_is_witness(helper) && !members_is_self(members, helper) &&
            routes_kind_of(members, helper) != ROUTES_RELAY;
 }
 

@@ -170,6 +170,12 @@
     ROW(FINDING_RECORDS_IGNORED, OTHER, \
         "node {node} reported runs of job {job:job} that it may not execute, so its records are ignored; if " \
         "the node may be compromised, run `katydid expel {node}`") \
+    ROW(FINDING_WORKER_REFUSED, OTHER, \
+        "worker {node} sent what a worker may not send ({kind}), and it was refused; if the device may be " \
+        "compromised, run `katydid expel {node}`") \
+    ROW(FINDING_WORKER_THROTTLED, OTHER, \
+        "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \
+        "jobs, or run `katydid expel {node}` if the device may be compromised") \
     ROW(FINDING_NODE_STALLED, OTHER, \
         "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \

@@ -371,6 +371,9 @@ static const struct codec_field SEGMENT_FIELDS[] = {
     CODEC_NUMBER(6, struct ledger_segment, stream, 0, 2),
     CODEC_INSTANT(7, struct ledger_segment, at_ms),
     CODEC_BYTES(8, struct ledger_segment, data, LIMIT_LOG_SEGMENT_SIZE_MAX),
+    CODEC_ID_OR_ZERO(435, struct ledger_segment, occurrence),
+    CODEC_ANY(436, struct ledger_segment, generation),
+    CODEC_ANY(437, struct ledger_segment, attempt),
 };
 static const struct codec_record SEGMENT = {CODEC_ROWS(SEGMENT_FIELDS, struct ledger_segment),
                                             .read = ledger_check_segment};

@@ -185,6 +185,10 @@ struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
     uint8_t stream;
     int64_t at_ms;
     struct bytes data;
+    // Set by workers only: the values from which `run` is derived, as proof that the run is the signer's
+    struct hash occurrence;
+    uint64_t generation;
+    uint32_t attempt;
 };
 
 // Decoders write *ret_items (in the arena) and *ret_count (1..LIMIT_LEDGER_ITEM_COUNT_MAX).

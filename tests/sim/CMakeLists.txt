@@ -14,6 +14,8 @@ foreach(source ${scenarios})
 endforeach()
 target_link_options(scenario_repair PRIVATE LINKER:--wrap=links_send) # counts the messages sent
 target_link_options(scenario_catch_up PRIVATE LINKER:--wrap=links_send LINKER:--wrap=envelope_verify)
+target_link_options(scenario_hostile_worker PRIVATE LINKER:--wrap=links_send LINKER:--wrap=worker_rule_from
+                    LINKER:--wrap=worker_rule_to)
 
 # Fast stand-ins for cryptography and compression, for simulations that would spend minutes on signatures.
 set(wrap crypto_generichash_init crypto_generichash_update crypto_generichash_final
@@ -28,7 +30,8 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
-foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers)
+foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers
+             hostile_worker)
     target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
 endforeach()
 

@@ -251,7 +251,10 @@ static int64_t witness_since_ms(const struct schedule *schedule, const struct jo
     if (job->spec.is_per_node || !job->ownership.promised.number ||
         !hash_equal(&health->view, &schedule->jobs->owners.fingerprint))
         return INT64_MAX;
-    return MAX_OF(self->wall_ms - (int64_t)(self->now_ms - health->view_ms),
+    const bool has_workers =
+        !job->spec.runs_anywhere && definition_allows_workers(jobs_definition(schedule->jobs, job));
+    return MAX_OF(self->wall_ms -
+                      (int64_t)(self->now_ms - (has_workers ? health->view_ms : health->peers_view_ms)),
                   stamp_wall_ms(job->row->active->stamp));
 }
 

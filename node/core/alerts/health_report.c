@@ -12,6 +12,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
@@ -181,6 +182,10 @@ void health_report_tick(struct schedule *schedule)
         !fleet_is_settled(schedule->fleet)) {
         health->view = schedule->jobs->owners.fingerprint;
         health->view_ms = schedule->self->now_ms;
+        const struct hash peers_view = owner_view_peers_hash(schedule->jobs);
+        if (!hash_equal(&health->peers_view, &peers_view) || !fleet_is_settled(schedule->fleet))
+            health->peers_view_ms = schedule->self->now_ms;
+        health->peers_view = peers_view;
     }
     if (!health->channel_count)
         return;
@@ -286,7 +291,8 @@ static bool can_report(const struct schedule *schedule, const struct job *job)
 {
     const uint64_t old_ms = job->outcomes.old_failure_ms;
     return job->row && !job->spec.is_paused && (job->health.is_read || !health_is_responsible(job)) &&
-           !job->health.wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS);
+           !job->health.wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS) &&
+           worker_may_speak(schedule->jobs, &schedule->self->id, MESSAGE_HEALTH, job->name);
 }
 
 void health_report_tick_job(struct schedule *schedule, struct job *job)
@@ -386,6 +392,7 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
         reply_reports(schedule, from, &list);
     else
         for (size_t i = 0; i < list.count; i++)
-            health_receive(schedule->sources, from, &list.items[i]);
+            if (worker_is_heard(schedule->jobs, from, MESSAGE_HEALTH, list.items[i].job))
+                health_receive(schedule->sources, from, &list.items[i]);
     return is_well_formed;
 }

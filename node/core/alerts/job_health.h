@@ -51,8 +51,10 @@ struct health {
     struct hash recipients_digest;
     struct message_health *unsent; // owned
     size_t unsent_count, unsent_capacity;
-    struct hash view;   // fingerprint of the membership view (job/owner_ranking.h)
-    uint64_t view_ms;   // monotonic time at which that view last changed
+    struct hash view;       // fingerprint of the membership view (job/owner_ranking.h)
+    uint64_t view_ms;       // monotonic time at which that view last changed
+    struct hash peers_view; // the same two for the peers alone
+    uint64_t peers_view_ms;
     uint64_t repeat_ms; // monotonic time at which recent failures are reported again
     bool is_repeating;  // recent failures are being reported again in this tick
 };

@@ -7,6 +7,7 @@
 
 #include "crdt/directory_node.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/node_metrics.h"
 #include "node/core/query/peer_query.h"
@@ -168,7 +169,8 @@ static void handle_page(struct api *api, struct answer *answer, struct answer_so
                           (!is_last || (!control_reply_decode(page->metrics, &arena, &last) &&
                                         last.kind == CONTROL_REPLY_METRICS));
     for (size_t i = 0; is_valid && answer->metrics.has_jobs && i < page->jobs.count; i++)
-        merge_report(api, &answer->metrics, &page->jobs.items[i]);
+        if (worker_is_heard(api->jobs, &source->node, MESSAGE_REPLY, page->jobs.items[i].job))
+            merge_report(api, &answer->metrics, &page->jobs.items[i]);
     source->has_answered = is_valid && is_last;
     if (source->has_answered)
         reply_metrics(api, answer, source, &last.is.metrics);

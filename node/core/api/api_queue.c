@@ -3,6 +3,7 @@
 #include "node/core/api/api.h"
 
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -41,14 +42,16 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
 
 // Forwards one message of a peer's queue listing to the client. The first message must be the node's summary
 // and the others must be queue entries; returns false otherwise.
-static bool forward_peer_reply(struct listener *listener, struct bytes message, bool is_first,
-                               const char *node)
+static bool forward_peer_reply(struct api *api, struct listener *listener, struct bytes message,
+                               bool is_first, const struct node_id *from)
 {
+    const char *node = fleet_node_name(api->fleet, from);
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply decoded,
         reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_QUEUE_ENTRY};
     bool is_valid = !control_reply_decode(message, &arena, &decoded) && decoded.kind == reply.kind;
-    if (is_valid) {
+    if (is_valid &&
+        (is_first || worker_is_heard(api->jobs, from, MESSAGE_REPLY, decoded.is.queue_entry.job))) {
         reply.is = decoded.is;
         *(is_first ? &reply.is.queue.node : &reply.is.queue_entry.node) = node;
         forward_reply(listener, &reply);
@@ -61,8 +64,8 @@ void api_queue_received(struct api *api, const struct answer *answer, const stru
 {
     struct listener listener = {api->answers, answer->client};
     size_t count = 0;
-    while (count < replies->count && forward_peer_reply(&listener, replies->items[count], count == 0,
-                                                        fleet_node_name(api->fleet, from)))
+    while (count < replies->count &&
+           forward_peer_reply(api, &listener, replies->items[count], count == 0, from))
         count++;
     api->self->rejected += count < replies->count;
 }

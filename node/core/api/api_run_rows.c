@@ -24,7 +24,8 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
     for (size_t i = 0; i < due->run_count; i++) {
         struct history_run *run = &due->runs[i];
         for (size_t k = 0; k < answer->live_count && run->status == LEDGER_OPEN; k++)
-            if (run_id_equal(&answer->live[k].run, &run->run)) {
+            if (run_id_equal(&answer->live[k].run, &run->run) &&
+                node_id_equal(&answer->live[k].node, &run->executor)) {
                 run->is_live = true;
                 run->started_ms = answer->live[k].started_ms;
             }

@@ -11,6 +11,7 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
@@ -154,25 +155,25 @@ static void forward_run(struct api *api, struct control_run run, const char *sen
     broadcast(api, (struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 
-// Handles one live update from the named node. Returns false if it is malformed.
-static bool handle_update(struct api *api, struct bytes update, const char *sender)
+// Handles one live update from a node. Returns false if it is malformed.
+static bool handle_update(struct api *api, struct bytes update, const struct node_id *from)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply decoded;
     bool is_valid = !control_reply_decode(update, &arena, &decoded) &&
                     (decoded.kind == CONTROL_REPLY_RUN || decoded.kind == CONTROL_REPLY_WATCH);
-    if (is_valid && decoded.kind == CONTROL_REPLY_RUN)
-        forward_run(api, decoded.is.run, sender);
-    else if (is_valid)
+    if (is_valid && decoded.kind == CONTROL_REPLY_RUN &&
+        worker_is_heard(api->jobs, from, MESSAGE_WATCH_EVENTS, decoded.is.run.job))
+        forward_run(api, decoded.is.run, fleet_node_name(api->fleet, from));
+    else if (is_valid && decoded.kind == CONTROL_REPLY_WATCH)
         api->answers->watch.fleet_drops += MIN_OF(decoded.is.watch.dropped_count, (uint64_t)UINT32_MAX);
     return is_valid;
 }
 
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from)
 {
-    const char *sender = fleet_node_name(api->fleet, from);
     for (size_t i = 0; api->answers->watch.is_watched && i < updates->count; i++) {
-        if (!handle_update(api, updates->items[i], sender)) {
+        if (!handle_update(api, updates->items[i], from)) {
             api->self->rejected++;
             return;
         }

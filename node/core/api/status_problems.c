@@ -13,6 +13,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
@@ -348,6 +349,33 @@ static void find_ignored(const struct api *api, struct found *found)
     }
 }
 
+static bool is_within(const struct api *api, uint64_t at_ms, uint64_t span_ms)
+{
+    return at_ms && api->self->now_ms - at_ms < span_ms;
+}
+
+static void find_refused_workers(const struct api *api, struct found *found)
+{
+    for (size_t i = 0; i < api->fleet->refusals.count; i++) {
+        const struct worker_refusal *entry = &api->fleet->refusals.items[i];
+        const struct control_problem subject = about_node(api, &entry->node);
+        const char *name = fleet_node_name(api->fleet, &entry->node);
+        const struct directory_node *node = directory_find(&api->self->directory, &entry->node);
+        if (!node || node->is_revoked || !node->is_worker)
+            continue;
+        const bool may_be_unaware =
+            directory_node_may_admit(node) && entry->refused_ms - entry->first_ms < WORKER_NEW_ROLE_MS;
+        if (is_within(api, entry->refused_ms, WORKER_REPORT_MS) && !may_be_unaware)
+            add_problem(found, subject, reason_make(REASON_FINDING_WORKER_REFUSED, name, entry->kind));
+        else if (is_within(api, entry->job_ms, WORKER_REPORT_MS) &&
+                 !is_within(api, entry->job_ms, HELD_REPORT_MS) &&
+                 signer_check_executor(api->jobs, entry->job, &entry->node) == SIGNER_REFUSED)
+            add_problem(found, subject, reason_make(REASON_FINDING_RECORDS_IGNORED, name, entry->job));
+        if (is_within(api, entry->throttled_ms, WORKER_THROTTLED_MS))
+            add_problem(found, subject, reason_make(REASON_FINDING_WORKER_THROTTLED, name));
+    }
+}
+
 // Returns the finding for a node that did not answer, which names the first jobs that only it can report on.
 static struct reason describe_unanswered(const struct api *api, const struct node_id *id)
 {
@@ -582,6 +610,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_stalled(api, &found);
     find_silent(api, &found);
     find_ignored(api, &found);
+    find_refused_workers(api, &found);
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
     compare_names(api, &found);

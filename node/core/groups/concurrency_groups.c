@@ -4,6 +4,7 @@
 #include "gossip/gossip.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
@@ -91,6 +92,43 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
     return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
 }
 
+static bool is_in_group(const struct jobs *jobs, const struct job *job, const char *group)
+{
+    const struct definition *definition = job && job->row ? jobs_definition(jobs, job) : NULL;
+    char name[NAME_JOB_SIZE];
+    if (!definition || !definition->group.limit)
+        return false;
+    name_join_job(definition->namespace_name, definition->group.name, name);
+    return strcmp(name, group) == 0;
+}
+
+// Gives the table a row for each node that may hold its permits. A worker gets one only if a job of the group
+// runs there, because any node with a row can block the group.
+static void set_members(const struct groups *groups, struct permit_table *table)
+{
+    const struct jobs *jobs = groups->permits.jobs;
+    const struct groups_view *view = &groups->view;
+    AUTO_FREE struct node_id *ids = base_alloc(view->member_count + 1, sizeof *ids);
+    AUTO_FREE const char **names = NULL; // the group's jobs
+    size_t count = 0, name_count = 0, name_capacity = 0;
+    bool has_worker = false;
+    for (size_t i = 0; i < view->member_count; i++)
+        has_worker |= fleet_is_worker(jobs->fleet, &view->members[i]);
+    for (size_t i = 0; has_worker && i < jobs->count; i++)
+        if (!jobs->items[i]->spec.runs_anywhere && is_in_group(jobs, jobs->items[i], table->group))
+            *APPEND(names, name_count, name_capacity) = jobs->items[i]->name;
+    for (size_t i = 0; i < view->member_count; i++) {
+        const struct node_id *id = &view->members[i];
+        bool has_row = is_self(groups, id) ||
+                       worker_rule_from(jobs->fleet, id, WORKER_MESSAGE, MESSAGE_PERMITS) == WORKER_ALLOWED;
+        for (size_t k = 0; !has_row && k < name_count; k++)
+            has_row = worker_may_speak(jobs, id, MESSAGE_PERMITS, names[k]);
+        if (has_row)
+            ids[count++] = *id;
+    }
+    permit_table_set_members(table, ids, count);
+}
+
 // Updates the concurrency groups after a membership change. If another node now owns a group that we owned,
 // we discard our permit table for it. This must happen before we reply to the new owner, so that two nodes
 // never grant permits at once.
@@ -102,7 +140,7 @@ static void view_changed(struct groups *groups)
             close_table(groups, i);
             continue;
         }
-        permit_table_set_members(table, groups->view.members, groups->view.member_count);
+        set_members(groups, table);
         groups->check_ms = table->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
@@ -161,16 +199,9 @@ static int compare_table(const void *element, const void *group)
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
 {
     const struct jobs *jobs = groups->permits.jobs;
-    char name[NAME_JOB_SIZE];
-    for (size_t i = 0; i < list->count; i++) {
-        const struct job *job = list->items[i].is_held ? NULL : jobs_find(jobs, list->items[i].job);
-        const struct definition *definition = job && job->row ? jobs_definition(jobs, job) : NULL;
-        if (!definition || !definition->group.limit)
-            continue;
-        name_join_job(definition->namespace_name, definition->group.name, name);
-        if (strcmp(name, list->group) == 0)
+    for (size_t i = 0; i < list->count; i++)
+        if (!list->items[i].is_held && is_in_group(jobs, jobs_find(jobs, list->items[i].job), list->group))
             return true;
-    }
     return false;
 }
 
@@ -188,7 +219,7 @@ static struct permit_table *find_table(struct groups *groups, const struct permi
     memcpy(table->group, list->group, sizeof table->group);
     table->query = random_u64(&self->random);
     table->used_ms = self->now_ms;
-    permit_table_set_members(table, groups->view.members, groups->view.member_count);
+    set_members(groups, table);
     *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = table;
     return table;
 }
@@ -206,7 +237,13 @@ static void close_query_link(struct groups *groups, struct permit_table_row *row
 
 static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
+    const struct jobs *jobs = groups->permits.jobs;
     struct permit_table *table = find_table(groups, list);
+    // An edit may have added a worker to the group since the table was opened.
+    if (table && list->count && !permit_table_find(table, from) && fleet_is_worker(jobs->fleet, from) &&
+        worker_is_heard(jobs, from, MESSAGE_PERMITS, list->items[0].job) &&
+        is_in_group(jobs, jobs_find(jobs, list->items[0].job), list->group))
+        set_members(groups, table);
     struct permit_table_row *row = table ? permit_table_find(table, from) : NULL;
     if (!row)
         return;

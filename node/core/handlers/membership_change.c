@@ -44,6 +44,7 @@ void fleet_deinit(struct fleet *fleet)
     for (size_t i = 0; i < fleet->stored_count; i++)
         buffer_deinit(&fleet->stored[i]);
     free(fleet->stored);
+    free(fleet->refusals.items);
     contact_history_deinit(&fleet->contacts);
     if (fleet->gossip)
         gossip_free(fleet->gossip);
@@ -108,6 +109,8 @@ static void apply_directory(struct core *core)
     if (!peers_update(&core->net))
         return;
     core->fleet.has_changed = true;
+    for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));)
+        gossip_set_worker(core->fleet.gossip, &node->id, node->is_worker);
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
     expulsion_update(core);
 }
@@ -139,6 +142,8 @@ static void deliver(struct core *core, const struct gossip_output *output)
     // The data is copied, because processing it calls into gossip and invalidates output->data.
     CLEANUP(buffer_deinit) struct buffer data = {0};
     buffer_add(&data, output->data.data, output->data.size);
+    if (!worker_may_send(&core->fleet, &output->node, WORKER_RUMOR, output->class))
+        return;
     if (output->class < RUMOR_APP) {
         struct gossip_record record = {.from = output->node, .vouched_ms = output->vouched_ms};
         if (!fleet_add_record(&core->fleet, buffer_view(&data), &record))
@@ -181,6 +186,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
+    gossip_set_worker(core->fleet.gossip, id, fleet_is_worker(&core->fleet, id));
     contact_history_on_change(&core->fleet, id);
     member_events_on_change(&core->sources, id);
     if (peer && member)

@@ -43,10 +43,18 @@ static void note_contact(struct core *core, const struct node_id *node)
     core->net.peers.is_introduced = true;
 }
 
+// Returns false for a type of gossip packet that the sender may not send, because it is a worker.
+static bool may_gossip(struct core *core, const struct node_id *from, struct bytes bytes)
+{
+    struct packet packet;
+    return !fleet_is_worker(&core->fleet, from) || packet_decode(bytes, &packet) ||
+           worker_may_send(&core->fleet, from, WORKER_PACKET, (uint8_t)packet.type);
+}
+
 // Handles a gossip packet that arrived over a link instead of by datagram.
 static void handle_probe(struct core *core, const struct node_id *from, struct bytes packet)
 {
-    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
+    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX || !may_gossip(core, from, packet))
         return;
     note_contact(core, from);
     gossip_receive_stream(core->fleet.gossip, from, packet);
@@ -69,13 +77,13 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
         core->self.rejected++;
     } else if (received.kind == DATAGRAM_QUESTION) {
         peers_send_packet(&core->net, from, &out);
-    } else {
+    } else if (worker_may_send(&core->fleet, &received.peer->id, WORKER_DATAGRAM, (uint8_t)received.kind)) {
         struct peer_state *peer = CONTAINER_OF(received.peer, struct peer_state, datagram);
         if (received.kind == DATAGRAM_ANSWER)
             gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
         else if (out.size == 1 && out.data[0] == MESSAGE_DIAL_BACK_DATAGRAM)
             paths_on_dial_back(&core->net, &peer->datagram.id);
-        else
+        else if (may_gossip(core, &peer->datagram.id, buffer_view(&out)))
             gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
         paths_get(&core->net, &peer->datagram.id)->heard_ms = core->self.now_ms;
         peers_flush_waiting(&core->net, peer, from);
@@ -100,6 +108,10 @@ static bool handle_relay(struct core *core, const struct node_id *from, struct b
     }
     if (node_id_equal(&message.from, from) || node_id_equal(&message.from, &core->self.id))
         return false; // the source of a relayed link cannot be its relay or its destination
+    if (worker_rule_from(&core->fleet, from, WORKER_MESSAGE, MESSAGE_RELAY) != WORKER_ALLOWED) {
+        worker_refuse(&core->fleet, from, WORKER_MESSAGE, MESSAGE_RELAY);
+        return true;
+    }
     const struct link *link = relay_accept(&core->net, from, &message);
     if (link && message.kind == MESSAGE_RELAY_CLOSE)
         links_closed(core, link->id);
@@ -370,6 +382,9 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
+    if (message_is_known(type) && !node_id_equal(&link->node, &core->self.id) &&
+        !worker_may_send(&core->fleet, &link->node, WORKER_MESSAGE, type))
+        return true;
     stall_on_received(&core->fleet);
     contact_history_on_message(&core->fleet, &link->node);
     if (core->fleet.gossip)

@@ -66,7 +66,7 @@ static bool check_disk(struct core *core)
 // Returns true for a peer that answers probes, and so should answer an echo.
 static bool should_answer(const struct members *members, const struct members_node *node)
 {
-    return !members_is_self(members, node) && members_is_trusted(node) && node->stall != MEMBER_STALL_STARVED;
+    return !members_is_self(members, node) && members_is_witness(node) && node->stall != MEMBER_STALL_STARVED;
 }
 
 static void send_echo(struct core *core, const struct node_id *to, uint8_t kind)

@@ -186,6 +186,21 @@ static int add_to_table(struct ingest *ingest, const struct envelope *envelope, 
                                                                           : INGEST_REFUSED;
 }
 
+// Returns true if the record names a worker as its signer, and workers may not sign its kind. The worker is
+// reported only if the signature is its own.
+static bool is_refused_from_worker(struct ingest *ingest, const struct envelope *envelope)
+{
+    if (worker_rule_from(ingest->fleet, &envelope->signer, WORKER_SIGNED_RECORD, envelope->kind) !=
+        WORKER_REFUSED)
+        return false;
+    const struct directory_node *worker = directory_find(&ingest->self->directory, &envelope->signer);
+    if (envelope->kind == ENVELOPE_ADMISSION && directory_node_may_admit(worker))
+        return false;
+    if (!envelope_verify(envelope, &ingest->self->fleet, &worker->key, NULL))
+        worker_refuse(ingest->fleet, &worker->id, WORKER_SIGNED_RECORD, envelope->kind);
+    return true;
+}
+
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
@@ -194,6 +209,8 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     if (origin == INGEST_CLIENT &&
         permission_has_expired(&ingest->self->authority, &envelope->signer, ingest->self->wall_ms))
         return refuse(result, permission_text(PERMISSION_EXPIRED));
+    if (origin != INGEST_DISK && is_refused_from_worker(ingest, envelope))
+        return refuse(result, "a worker may not sign this kind of record");
     switch (envelope->kind) {
     case ENVELOPE_GENESIS:
         if (origin != INGEST_DISK)
@@ -225,7 +242,7 @@ static void note_cause(struct ingest *ingest, uint8_t kind, const struct ingest_
 {
     const struct event_set_item *event =
         kind == ENVELOPE_EVENT ? event_set_find(&ingest->self->events, &result->id.hash) : NULL;
-    if (event || kind == ENVELOPE_RUN_REQUEST)
+    if ((event && !event->is_from_worker) || kind == ENVELOPE_RUN_REQUEST)
         contact_history_on_cause(ingest->fleet, stamp_wall_ms(event ? event->stamp : result->stamp));
 }
 

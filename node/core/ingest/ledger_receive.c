@@ -9,6 +9,8 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/signer_check.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger.h"
@@ -127,6 +129,51 @@ static void apply_item(void *context, const struct event_row *row)
         provisional_forget(batch->ingest->ledger, row);
 }
 
+struct screening {
+    struct ingest *ingest;
+    bool is_from_worker; // a worker sent the record, and may have signed it
+    bool is_refused;
+};
+
+static void screen_item(void *context, const struct event_row *row)
+{
+    struct screening *screening = context;
+    struct ingest *ingest = screening->ingest;
+    const enum signer_verdict verdict =
+        signer_is_limited(ingest->jobs, row) ? signer_check(ingest->jobs, row) : SIGNER_SELECTED;
+    // A peer stores a worker's record only if it has the version of the job that selects the worker.
+    if (screening->is_refused ||
+        (verdict != SIGNER_REFUSED && (verdict != SIGNER_NOT_YET || !screening->is_from_worker)))
+        return;
+    screening->is_refused = true;
+    if (row->kind == EVENT_ROW_SEGMENT)
+        worker_refuse(ingest->fleet, &row->signer, WORKER_SIGNED_RECORD, ENVELOPE_SEGMENT);
+    else
+        held_add(&ingest->held, ingest->self, row, verdict);
+}
+
+bool ledger_receive_screen(struct ingest *ingest, const struct node_id *from, struct bytes record)
+{
+    struct envelope envelope;
+    struct screening screening = {ingest, fleet_is_worker(ingest->fleet, from), false};
+    if (!envelope_parse(record, &envelope) && fleet_is_worker(ingest->fleet, &envelope.signer))
+        (void)ledger_receive_read(ingest->self, record, screen_item, &screening);
+    ingest->self->rejected += screening.is_refused;
+    return !screening.is_refused;
+}
+
+// Returns false for a record that is neither applied, stored nor acknowledged, because of a worker. An honest
+// worker sends it again, so the order in which an edit and a result arrive does not matter.
+static bool is_admitted(struct ingest *ingest, const struct node_id *from, struct bytes record)
+{
+    const bool is_metered =
+        !node_id_equal(from, &ingest->self->id) && record.size &&
+        worker_rule_from(ingest->fleet, from, WORKER_MESSAGE, MESSAGE_STORE) != WORKER_ALLOWED;
+    return (!is_metered ||
+            worker_is_within_rate(ingest->fleet, from, record.data[0] == ENVELOPE_SEGMENT, record.size)) &&
+           ledger_receive_screen(ingest, from, record);
+}
+
 // Stores the record and returns the ticket of the write.
 static uint64_t store_record(struct ingest *ingest, const struct batch *batch, struct bytes envelope)
 {
@@ -167,6 +214,8 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
         replication_settled(ingest->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
         struct batch batch = {.ingest = ingest, .from = from, .is_catch_up = is_catch_up};
+        if (!is_admitted(ingest, from, list.items[i]))
+            continue;
         if (!ledger_receive_read(ingest->self, list.items[i], apply_item, &batch) || is_void(&batch)) {
             ingest->self->rejected++;
             continue;
@@ -223,7 +272,8 @@ bool ledger_receive_provisional(struct ingest *ingest, const struct node_id *fro
     struct batch batch = {.ingest = ingest, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        if (!ledger_receive_read(ingest->self, list.items[i], receive_item, &batch))
+        if (is_admitted(ingest, from, list.items[i]) &&
+            !ledger_receive_read(ingest->self, list.items[i], receive_item, &batch))
             ingest->self->rejected++;
     return is_well_formed;
 }

@@ -19,6 +19,11 @@ struct self;
 bool ledger_receive_read(struct self *self, struct bytes envelope,
                          void (*each)(void *context, const struct event_row *row), void *context);
 
+// Returns false, and notes the refusal, if a worker signed the record and any item is not about its own
+// tasks. The whole record is refused, since stored items would count towards the other job's retention
+// limits.
+bool ledger_receive_screen(struct ingest *ingest, const struct node_id *from, struct bytes record);
+
 // Handles MESSAGE_STORE, in which a peer sends ledger records for this node to store. Returns false if the
 // message is malformed.
 bool ledger_receive(struct ingest *ingest, const struct node_id *from, struct bytes body);

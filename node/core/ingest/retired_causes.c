@@ -85,7 +85,7 @@ static void collect_events(const struct collection *of)
         const struct event_set_item *event = set->items[i];
         if (event->stamp <= of->former->former->since || stamp_wall_ms(event->stamp) < of->item->since_ms ||
             stamp_wall_ms(event->stamp) > of->item->until_ms || is_of_successor(of, event) ||
-            !event_trigger_matches(of->ingest->self, of->trigger, event))
+            !event_trigger_matches(of->ingest->self, of->former->former, of->trigger, event))
             continue;
         const struct attempts_key key =
             cause_key(of->ingest->sources, of->former, of->index, &event->id.hash);
@@ -111,7 +111,7 @@ static void collect_members(const struct collection *of)
     for (size_t i = 0; i < events->change_count; i++) {
         const struct member_events_change *change = &events->changes[i];
         if (is_in_schedule(of->item, change->at_ms) &&
-            triggers_matches_member(of->ingest->self, of->trigger, change))
+            triggers_matches_member(of->ingest->self, of->former->former, of->trigger, change))
             add_cause(of, &change->cause,
                       (struct retired_cause){.root.cause = change->cause, .at_ms = change->at_ms});
     }

@@ -23,7 +23,7 @@ static uint64_t own_return_ms(const struct jobs *jobs)
     uint64_t first_ms = UINT64_MAX, second_ms = UINT64_MAX;
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *member = members->nodes[i];
-        if (members_is_self(members, member) || !members_is_counted(member))
+        if (members_is_self(members, member) || !members_is_counted(member) || member->is_worker)
             continue;
         second_ms = MIN_OF(second_ms, MAX_OF(first_ms, member->confirmed_ms));
         first_ms = MIN_OF(first_ms, member->confirmed_ms);
@@ -90,12 +90,17 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
     }
 }
 
-struct hash owner_view_hash(const struct jobs *jobs)
+static struct hash hash_view(const struct jobs *jobs, bool has_workers)
 {
     const struct members *members = gossip_members(jobs->fleet->gossip);
     struct hasher hasher;
     hasher_start(&hasher, "katydid-owner-view-1");
-    hasher_add_u64(&hasher, jobs->self->directory.generation);
+    if (has_workers)
+        hasher_add_u64(&hasher, jobs->self->directory.generation);
+    for (const struct directory_node *node = NULL;
+         !has_workers && (node = directory_next(&jobs->self->directory, node));)
+        if (!node->is_worker && !node->is_revoked)
+            hasher_add(&hasher, &node->record, sizeof node->record);
     hasher_add_u64(&hasher, jobs->self->table.secret_generation);
     hasher_add_u64(&hasher, jobs->self->zones.change_count);
     for (size_t i = 0; jobs->self->zones.differing_count && i < MEMBER_ZONE_RULES_COUNT_MAX; i++)
@@ -105,9 +110,19 @@ struct hash owner_view_hash(const struct jobs *jobs)
                                 (uint64_t)clock_is_trusted(jobs->self) << 1 |
                                 (uint64_t)fleet_takes_work(jobs->fleet));
     for (size_t i = 0; i < members->count; i++)
-        if (!members_is_self(members, members->nodes[i]))
+        if (!members_is_self(members, members->nodes[i]) && (has_workers || !members->nodes[i]->is_worker))
             hash_member(jobs, members->nodes[i], &hasher);
     return hasher_finish(&hasher);
+}
+
+struct hash owner_view_hash(const struct jobs *jobs)
+{
+    return hash_view(jobs, true);
+}
+
+struct hash owner_view_peers_hash(const struct jobs *jobs)
+{
+    return hash_view(jobs, false);
 }
 
 const struct owner_view *owner_view_get(struct jobs *jobs)

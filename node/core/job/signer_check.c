@@ -6,9 +6,11 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
+#include "proto/record/spread_settings.h"
 
 // Returns true if no owner would start the row's runs any more. That also holds while the job is stopped.
 static bool is_too_old(const struct jobs *jobs, const struct job *job, const struct event_row *row)
@@ -71,12 +73,103 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
     }
     unknown_ms = MAX_OF(unknown_ms, MAX_OF(selected_ms, recreated_ms));
     const enum signer_verdict by_unknown = signer_judge(statement, signer, NULL, unknown_ms);
+    if (!directory_node_may_admit(
+            signer)) // a worker gets no benefit of the doubt, but is not reported either
+        return verdict == SIGNER_REFUSED && by_unknown != SIGNER_REFUSED ? SIGNER_NOT_YET : verdict;
     return MAX_OF(verdict, by_unknown);
+}
+
+static enum signer_verdict judge_worker(const struct jobs *jobs, const char *name, uint64_t incarnation,
+                                        const struct signer_statement *statement,
+                                        const struct directory_node *signer)
+{
+    const struct job *job = jobs_find(jobs, name);
+    const struct table_job *versions = job && job->row ? job->row : jobs_row(jobs, name);
+    if (!signer || !versions || incarnation > versions->incarnation)
+        return SIGNER_NOT_YET;
+    if (job && job->row && versions->active) {
+        const struct definition *current = jobs_definition(jobs, job);
+        const enum signer_verdict verdict = signer_judge(statement, signer, current, INT64_MAX);
+        if (verdict == SIGNER_SELECTED || (current->version == 1 && versions->incarnation == 1))
+            return verdict;
+    }
+    return judge_by_versions(versions, incarnation ? incarnation : versions->incarnation, statement, signer);
+}
+
+enum signer_verdict signer_check_executor(const struct jobs *jobs, const char *job,
+                                          const struct node_id *node)
+{
+    const struct signer_statement now = {
+        .began_ms = jobs->self->wall_ms, .written_ms = jobs->self->wall_ms, .is_attempt_result = true};
+    return judge_worker(jobs, job, 0, &now, directory_find(&jobs->self->directory, node));
+}
+
+// Returns true unless the row names a run that another node executes. Output and queries find a run by its id
+// alone, so a borrowed id would attach the row to another job.
+static bool names_own_run(const struct event_row *row)
+{
+    const struct ledger_segment *segment = &row->is.segment;
+    struct row_run run;
+    if (row->kind == EVENT_ROW_SEGMENT) {
+        const struct run_id id = run_id_of(&(struct occurrence_id){segment->occurrence}, &row->signer,
+                                           segment->generation, segment->attempt);
+        return run_id_equal(&id, &segment->run);
+    }
+    if (!row_run(row, 0, &run))
+        return true;
+    const struct occurrence_id occurrence = occurrence_id_of(row_occurrence(row));
+    const struct run_id id = run_id_of(&occurrence, &row->signer, run.generation, run.attempt);
+    return run_id_equal(&id, &run.id);
+}
+
+static enum signer_verdict check_worker_row(const struct jobs *jobs, const struct event_row *row)
+{
+    if (!names_own_run(row))
+        return SIGNER_REFUSED;
+    if (row->kind == EVENT_ROW_SEGMENT)
+        return SIGNER_SELECTED;
+    const struct ledger_cursor *cursor = &row->is.cursor;
+    const struct ledger_occurrence *of = row_occurrence(row);
+    const struct node_id *target = of ? &of->target : &cursor->target;
+    const struct job *job = jobs_find(jobs, row_job(row));
+    const uint64_t incarnation = of ? of->incarnation : cursor->incarnation;
+    const bool is_per_node =
+        job && job->row && job->spec.is_per_node && incarnation == job->incarnation &&
+        (of ? of->schedule_version : cursor->schedule_version) == job->spec.schedule_version;
+    const bool is_bound = is_per_node || (!node_id_is_zero(target) && !spread_task_of(target).count);
+    if (is_bound && !node_id_equal(target, &row->signer))
+        return SIGNER_REFUSED;
+    const struct signer_statement statement =
+        of ? signer_statement_of(row)
+           : (struct signer_statement){.began_ms = cursor->decided_ms, .written_ms = cursor->decided_ms};
+    return judge_worker(jobs, row_job(row), incarnation, &statement,
+                        directory_find(&jobs->self->directory, &row->signer));
+}
+
+static bool is_peer(const void *context, const char *name, const struct labels *labels, bool is_worker)
+{
+    (void)context, (void)name, (void)labels;
+    return !is_worker;
+}
+
+bool signer_is_limited(const struct jobs *jobs, const struct event_row *row)
+{
+    const bool is_signed =
+        row->kind == EVENT_ROW_CURSOR || row->kind == EVENT_ROW_SEGMENT || row_occurrence(row);
+    // The rule is the same for all kinds of ledger records.
+    if (!is_signed || node_id_equal(&row->signer, &jobs->self->id) ||
+        worker_rule_from(jobs->fleet, &row->signer, WORKER_SIGNED_RECORD, ENVELOPE_RESULT) == WORKER_ALLOWED)
+        return false;
+    const int64_t peer_until_ms =
+        directory_node_matched_until_ms(directory_find(&jobs->self->directory, &row->signer), is_peer, NULL);
+    return !peer_until_ms || row_written_ms(row) - LIMIT_REPLACED_UNSIGNED_MS > peer_until_ms;
 }
 
 enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
+    if (signer_is_limited(jobs, row))
+        return check_worker_row(jobs, row);
     if (!of || node_id_equal(&row->signer, &jobs->self->id))
         return SIGNER_SELECTED;
     struct signer_statement statement = signer_statement_of(row);

@@ -145,7 +145,7 @@ static bool compare(struct jobs *jobs, struct zones_item *item)
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         // A node with a wrong clock summarizes another period.
-        if (!members_is_self(members, node) && node->clock_trusted &&
+        if (!members_is_self(members, node) && node->clock_trusted && !node->is_worker &&
             fleet_is_counted(jobs->fleet, &node->id))
             add_vote(&poll, item->tag, &node->id, &node->zones, node->zone_data);
     }

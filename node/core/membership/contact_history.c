@@ -80,7 +80,8 @@ static void note_loss(struct fleet *fleet, struct contact_peer *peer, const stru
     const int64_t now_ms = (int64_t)fleet->self->now_ms;
     if (!history->last_suspicion_ms || now_ms - history->last_suspicion_ms > CONTACT_SERIES_MS)
         history->first_suspicion_ms = now_ms;
-    history->last_suspicion_ms = now_ms;
+    if (!fleet_is_worker(fleet, &peer->id)) // a flapping worker would prolong the series forever
+        history->last_suspicion_ms = now_ms;
     peer->lost_ms = MAX_OF(member ? (int64_t)member->contact_ms : 0,
                            MAX_OF(peer->since_ms, history->first_suspicion_ms - CONTACT_SUSPICION_MS));
     if (peer->since_ms < history->awake_ms && peer->lost_ms < history->awake_ms)
@@ -111,7 +112,7 @@ void contact_history_on_message(struct fleet *fleet, const struct node_id *id)
         return;
     peer->message_ms = (int64_t)fleet->self->now_ms;
     peer->is_silent = false;
-    if (!peer->is_alive && fleet_is_offline(fleet, id))
+    if (!peer->is_alive && fleet_is_offline(fleet, id) && !fleet_is_worker(fleet, id))
         fleet->contacts.reunion_ms = peer->message_ms;
 }
 
@@ -169,8 +170,8 @@ static bool reaches_half(const struct fleet *fleet)
 {
     size_t count = 0, reached = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));) {
-        count += fleet_state_of(fleet, &node->id) != FLEET_LEFT;
-        reached += fleet_is_counted(fleet, &node->id);
+        count += !node->is_worker && fleet_state_of(fleet, &node->id) != FLEET_LEFT;
+        reached += !node->is_worker && fleet_is_counted(fleet, &node->id);
     }
     return 2 * reached >= count;
 }

@@ -131,6 +131,20 @@ void fleet_renew(struct fleet *fleet)
 
 // --- records from other nodes ---
 
+// A worker's suspicion of another node decides nothing. If that node is a worker too, this node probes it,
+// because a few peers would otherwise take long to notice the failure of one among many workers.
+static void add_suspicion(struct fleet *fleet, const struct gossip_record *record,
+                          const struct member_suspicion *suspicion)
+{
+    const struct node_id *self = &fleet->self->id;
+    if (worker_rule_from(fleet, &record->signer, WORKER_SIGNED_RECORD, ENVELOPE_SUSPICION) ==
+            WORKER_ALLOWED ||
+        node_id_equal(&record->signer, self) || node_id_equal(&suspicion->target, self))
+        (void)gossip_add_suspicion(fleet->gossip, record, suspicion);
+    else if (fleet_is_worker(fleet, &suspicion->target) && !fleet_is_worker(fleet, self))
+        gossip_check(fleet->gossip, &suspicion->target);
+}
+
 static void add_member(struct fleet *fleet, const struct envelope *envelope,
                        const struct gossip_record *record)
 {
@@ -144,7 +158,7 @@ static void add_member(struct fleet *fleet, const struct envelope *envelope,
         (void)gossip_add_leave(fleet->gossip, record, &leave);
     else if (envelope->kind == ENVELOPE_SUSPICION &&
              !member_suspicion_decode(envelope->body, &arena, &suspicion))
-        (void)gossip_add_suspicion(fleet->gossip, record, &suspicion);
+        add_suspicion(fleet, record, &suspicion);
     else
         fleet->self->rejected++;
 }

@@ -12,6 +12,7 @@
 #include "node/core/effect.h"
 #include "node/core/membership/contact_history.h"
 #include "node/core/membership/stall.h"
+#include "node/core/membership/worker_refusals.h"
 #include "proto/base/address.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
@@ -38,6 +39,7 @@ struct fleet {
     struct clone clone;
     struct stall stall;
     struct contact_history contacts;
+    struct worker_refusals refusals;
     struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
     struct buffer *stored; // owned; membership records from disk, held until gossip starts
     size_t stored_count, stored_capacity;

@@ -5,6 +5,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/local_runs.h"
@@ -214,12 +215,19 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
     const struct ledger_claim *claim = &message.claim;
     const struct self *self = takeovers->self;
     struct job *job = jobs_find(takeovers->jobs, claim->occurrence.job);
+    const bool is_request = message.kind == MESSAGE_DISPATCH_OFFER ||
+                            message.kind == MESSAGE_DISPATCH_START || message.kind == MESSAGE_DISPATCH_CANCEL;
+    if (is_request &&
+        worker_rule_from(takeovers->fleet, from, WORKER_MESSAGE, MESSAGE_DISPATCH) != WORKER_ALLOWED) {
+        worker_refuse(takeovers->fleet, from, WORKER_MESSAGE, MESSAGE_DISPATCH);
+        return true;
+    }
     if (!self->is_ready || !job || !job->row || job->incarnation != claim->occurrence.incarnation ||
         !is_valid_claim(job, claim))
         return true;
-    if (message.kind != MESSAGE_DISPATCH_OFFER && message.kind != MESSAGE_DISPATCH_START &&
-        message.kind != MESSAGE_DISPATCH_CANCEL) {
+    if (!is_request) {
         if (node_id_equal(from, &claim->executor) &&
+            worker_is_heard(takeovers->jobs, from, MESSAGE_DISPATCH, job->name) &&
             remote_dispatch_on_reply(takeovers->schedule, job, &message))
             takeover_repeat(takeovers, job);
         return true;

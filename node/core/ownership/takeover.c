@@ -7,6 +7,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/coalesce_results.h"
@@ -128,7 +129,8 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
 {
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
         job->takeover.peer_count >= count ||
-        (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)))
+        (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
+        !worker_may_be_asked(takeovers->jobs, id, MESSAGE_TAKEOVER, job->name))
         return;
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
         (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
@@ -524,9 +526,24 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
     job->takeover.retry_ms = takeovers->self->now_ms + 1;
 }
 
-static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *reply)
+// Returns true if the node is a worker that at most executes attempts of the job, and so knows of nothing
+// else.
+static bool is_mere_executor(const struct takeovers *takeovers, const struct job *job,
+                             const struct node_id *id)
+{
+    return worker_rule_from(takeovers->fleet, id, WORKER_MESSAGE, MESSAGE_TAKEOVER_REPLY) != WORKER_ALLOWED &&
+           !(job->row && jobs_runs_on(takeovers->jobs, job, id) &&
+             jobs_definition(takeovers->jobs, job)->node[0]);
+}
+
+static void merge_reply(struct takeovers *takeovers, struct job *job, const struct node_id *from,
+                        const struct message_promise_job *reply)
 {
     assert(job->ownership.role != OWNER_STATE_NONE);
+    for (size_t i = 0; i < reply->running_count; i++)
+        attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
+    if (is_mere_executor(takeovers, job, from))
+        return;
     for (size_t i = 0; i < reply->cursor_count; i++) {
         const struct message_cursor *cursor = &reply->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
@@ -537,8 +554,6 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
                 local_due_note(&job->triggers[cursor->trigger], cursor->claimed_ms, cursor->local_ms);
         }
     }
-    for (size_t i = 0; i < reply->running_count; i++)
-        attempts_mark_running(&job->attempts, &reply->running[i], &job->ownership.epoch);
     if (job->ownership.role == OWNER_STATE_TAKING)
         note_previous(takeovers, job, &reply->previous_owner);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
@@ -593,7 +608,7 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
     if (raise_epoch(takeovers, job, peer, reply->epoch_number))
         return;
     peer->answered = true;
-    merge_reply(takeovers, job, reply);
+    merge_reply(takeovers, job, from, reply);
     if (job->ownership.role == OWNER_STATE_OWNER && takeover_is_overtaken(takeovers, job))
         takeover_reacquire(takeovers, job);
     else if (job->ownership.role == OWNER_STATE_OWNER)

@@ -7,6 +7,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
@@ -100,6 +101,8 @@ static void answer_request(struct takeovers *takeovers, const struct node_id *fr
         const struct ledger_epoch epoch = {.number = request->epoch_number, .node = *from};
         const struct takeover_waiting waiting = {.from = *from, .request = *request, .until_ms = until_ms};
         bool is_unknown = is_ahead(takeovers, request);
+        if (!is_unknown && !worker_is_heard(takeovers->jobs, from, MESSAGE_TAKEOVER, request->job))
+            continue;
         struct job *job = is_unknown ? NULL : find_job(takeovers, &waiting);
         if (job && ledger_epoch_compare(&job->ownership.promised, &epoch) >= 0 &&
             takeover_is_being_answered(takeovers, from, request))

@@ -7,6 +7,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
@@ -127,13 +128,14 @@ struct walk {
 
 static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
 {
-    bool reports = reports_on(ingest, job);
+    const bool may_report = worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name);
+    bool reports = may_report && reports_on(ingest, job);
     bool is_read = !reports || health_report_load(ingest->schedule, job);
     if (!is_read || walk->held_count) {
         walk->held_count += reports;
         return;
     }
-    if (reports || (job->row && job->outcomes.node_count)) {
+    if (reports || (may_report && job->row && job->outcomes.node_count)) {
         struct health_check check;
         health_check_job(ingest->schedule, job, HEALTH_FOR_METRICS, &check);
         if (!reports) // a replica that does not run the job speaks only for its offline nodes

@@ -12,6 +12,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/coalesce_results.h"
@@ -74,14 +75,6 @@ static bool has_only_copies(const struct ingest *ingest, const struct job *job,
     return !rank.none_eligible;
 }
 
-// Returns false if node `id` is a worker that does not run the job `name` ("" for all jobs).
-static bool is_concerned(const struct ingest *ingest, const char *name, const struct node_id *id)
-{
-    const struct job *job =
-        name[0] && fleet_is_worker(ingest->fleet, id) ? jobs_find(ingest->jobs, name) : NULL;
-    return !job || !job->row || jobs_runs_on(ingest->jobs, job, id);
-}
-
 bool peer_query_may_ask(const struct ingest *ingest, const char *name)
 {
     if (!fleet_is_worker(ingest->fleet, &ingest->self->id))
@@ -97,7 +90,7 @@ static bool may_know_more(const struct ingest *ingest, const char *name, const s
 {
     const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
     const struct members_node *member = gossip_find(ingest->fleet->gossip, id);
-    if (!member || !is_concerned(ingest, name, id))
+    if (!member || !worker_may_be_asked(ingest->jobs, id, MESSAGE_QUERY_RUNS, name))
         return false;
     return !job || !job->row || job->spec.is_per_node ||
            (owner_may_store(ingest->jobs, job, id) && !has_only_copies(ingest, job, member));
@@ -144,6 +137,14 @@ static bool looks_for_runs(enum effect_query_kind kind)
     return kind == EFFECT_QUERY_RUNS || kind == EFFECT_QUERY_RUN || kind == EFFECT_QUERY_DUE;
 }
 
+static bool is_asked(const struct ingest *ingest, const struct directory_node *node, enum message_type type,
+                     const char *job)
+{
+    return links_may_send(ingest->net, &node->id, type) &&
+           !(node->is_worker && fleet_is_worker(ingest->fleet, &ingest->self->id)) &&
+           worker_may_be_asked(ingest->jobs, &node->id, (uint8_t)type, job);
+}
+
 // Sends the query to all peers, or to those in `only` if it is not empty. Returns the number of replies to
 // expect.
 static size_t query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
@@ -165,8 +166,8 @@ static size_t query_peers(struct ingest *ingest, struct answer *answer, const st
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
         if (node_id_equal(&node->id, &ingest->self->id) || node->is_revoked || state == FLEET_LEFT ||
-            !is_concerned(ingest, answer->job, &node->id) ||
-            (only_count && !node_id_is_among(&node->id, only, only_count)))
+            (only_count && !node_id_is_among(&node->id, only, only_count)) ||
+            !is_asked(ingest, node, message->type, answer->job))
             continue;
         if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
             if ((only_count && message->type == MESSAGE_QUERY_QUEUE) ||
@@ -220,7 +221,7 @@ static void add_live_runs(const struct ingest *ingest, const char *job, struct a
         const struct run *run = ingest->runs->items[i];
         bool has_started = run->state == RUN_RUNNING || (run->state == RUN_ENDED && run->started_ms);
         if (has_started && (!job[0] || strcmp(job, run->job) == 0) && !FIND_BY(*live, known, run, &run->id))
-            (*live)[(*count)++] = (struct answer_live_run){run->id, run->started_ms};
+            (*live)[(*count)++] = (struct answer_live_run){run->id, run->started_ms, ingest->self->id};
     }
 }
 
@@ -324,7 +325,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         const struct job *job = ingest->jobs->items[i];
         struct health_check check;
-        if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0))
+        if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0) ||
+            !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
         if ((job->spec.is_paused && !health_is_responsible(job)) ||
@@ -486,7 +488,8 @@ static void reserve_space(struct ingest *ingest, struct peer_query_incoming *inc
 static void hold_record(struct ingest *ingest, struct peer_query_incoming *incoming,
                         const struct event_row *row)
 {
-    if (hash_equal(&incoming->last, &row->record))
+    if (hash_equal(&incoming->last, &row->record) ||
+        !worker_may_read(ingest->jobs, &incoming->from, MESSAGE_REPLY, row->envelope))
         return;
     reserve_space(ingest, incoming, row->envelope.size);
     *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) =
@@ -494,11 +497,18 @@ static void hold_record(struct ingest *ingest, struct peer_query_incoming *incom
     incoming->last = row->record;
 }
 
+// Returns false if the requester is a worker, which gets nothing but the signed records of its own tasks.
+static bool is_shown_all(const struct ingest *ingest, const struct peer_query_incoming *incoming)
+{
+    return worker_rule_to(ingest->fleet, &incoming->from, MESSAGE_REPLY) == WORKER_ALLOWED;
+}
+
 // Buffers an event-log entry if this node wrote it.
 static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *incoming,
                            const struct event_log_entry *entry)
 {
-    if (!node_id_equal(&entry->node, &ingest->self->id))
+    if (!node_id_equal(&entry->node, &ingest->self->id) || !is_shown_all(ingest, incoming) ||
+        (entry->job[0] && !worker_may_speak(ingest->jobs, &entry->node, MESSAGE_REPLY, entry->job)))
         return;
     reserve_space(ingest, incoming, sizeof(struct message_log_entry) + strlen(entry->what));
     struct message_log_entry *kept =
@@ -517,10 +527,10 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
         return false;
     if (row->kind == EVENT_ROW_LOG_ENTRY)
         hold_log_entry(ingest, incoming, &row->is.log_entry);
-    else if (row->kind == EVENT_ROW_LIST)
-        send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
-    else
+    else if (row->kind != EVENT_ROW_LIST)
         hold_record(ingest, incoming, row);
+    else if (is_shown_all(ingest, incoming))
+        send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
     return true;
 }
 
@@ -554,7 +564,7 @@ bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
         .done = true, .live = live, .live_started_ms = started_ms, .offline = offline};
     reply.offline_count = find_offline(ingest, incoming->job, offline);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
-    for (; reply.live_count < incoming->live_count; reply.live_count++) {
+    for (; is_shown_all(ingest, incoming) && reply.live_count < incoming->live_count; reply.live_count++) {
         live[reply.live_count] = incoming->live[reply.live_count].run;
         started_ms[reply.live_count] = incoming->live[reply.live_count].started_ms;
     }

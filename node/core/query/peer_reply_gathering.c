@@ -4,6 +4,7 @@
 #include "node/core/api/api.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ledger_receive.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -95,6 +96,11 @@ static size_t find_peer(const struct api *api, uint64_t query, const struct node
     return SIZE_MAX;
 }
 
+static bool is_limited(const struct api *api, const struct node_id *from)
+{
+    return worker_rule_from(api->fleet, from, WORKER_MESSAGE, MESSAGE_REPLY) != WORKER_ALLOWED;
+}
+
 // Accepts an event-log entry from a peer. A peer may report only its own entries.
 static void accept_log_entry(const struct source *source, const struct message_log_entry *entry)
 {
@@ -104,6 +110,10 @@ static void accept_log_entry(const struct source *source, const struct message_l
         source->api->self->rejected++;
         return;
     }
+    // Entries without a job are about other nodes, on which a worker has no say.
+    if (entry->job[0] ? !worker_is_heard(source->api->jobs, source->from, MESSAGE_REPLY, entry->job)
+                      : is_limited(source->api, source->from) && !hash_is_zero(&entry->occurrence))
+        return;
     struct event_row row = {.kind = EVENT_ROW_LOG_ENTRY};
     row.is.log_entry = (struct event_log_entry){
         .occurrence = entry->occurrence, .stamp = entry->stamp, .node = entry->node, .what = entry->what};
@@ -111,13 +121,13 @@ static void accept_log_entry(const struct source *source, const struct message_l
     api_row(source->api, source->query, &row, source->from);
 }
 
-static void accept_live_run(struct api *api, uint64_t query, const struct run_id *run, int64_t started_ms)
+static void accept_live_run(struct api *api, uint64_t query, struct answer_live_run live)
 {
     struct answer *answer = answer_find(api->answers, query);
     if (!answer || answer->live_count == LIMIT_RUNNING_COUNT_MAX)
         return;
     answer->live = base_resize(answer->live, answer->live_count + 1, sizeof *answer->live);
-    answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
+    answer->live[answer->live_count++] = live;
 }
 
 // Adds a node that a peer reported as offline to the request's list of unreachable nodes. The report is
@@ -135,17 +145,20 @@ static void apply_rows(struct api *api, const struct message_reply *reply, const
 {
     struct source source = {api, reply->number, from};
     for (size_t i = 0; i < reply->envelopes.count; i++)
-        if (!ledger_receive_read(api->self, reply->envelopes.items[i], accept_row, &source))
+        if (ledger_receive_screen(api->ingest, from, reply->envelopes.items[i]) &&
+            !ledger_receive_read(api->self, reply->envelopes.items[i], accept_row, &source))
             api->self->rejected++;
-    if (reply->history_end.size)
+    if (reply->history_end.size && !is_limited(api, from))
         accept_row(&source, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = reply->history_end});
     for (size_t i = 0; i < reply->log_entry_count; i++)
         accept_log_entry(&source, &reply->log_entries[i]);
     for (size_t i = 0; i < reply->live_count; i++)
-        accept_live_run(api, reply->number, &reply->live[i], reply->live_started_ms[i]);
+        accept_live_run(api, reply->number,
+                        (struct answer_live_run){reply->live[i], reply->live_started_ms[i], *from});
     for (size_t i = 0; i < reply->latest_count; i++)
-        api_latest(api, reply->number, &reply->latest[i]);
-    for (size_t i = 0; i < reply->offline_count; i++)
+        if (worker_is_heard(api->jobs, from, MESSAGE_REPLY, reply->latest[i].job))
+            api_latest(api, reply->number, &reply->latest[i]);
+    for (size_t i = 0; i < reply->offline_count && !is_limited(api, from); i++)
         accept_offline(api, reply->number, &reply->offline[i]);
 }
 

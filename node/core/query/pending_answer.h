@@ -156,6 +156,7 @@ struct answer {
 struct answer_live_run { // a run that has started and has no result yet
     struct run_id run;
     int64_t started_ms;
+    struct node_id node; // the node that says so
 };
 
 struct answer_line {

@@ -2,6 +2,8 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/worker_scope.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -50,12 +52,40 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
     }
 }
 
+static bool is_limited(const struct ledger *ledger, const struct node_id *from)
+{
+    return !node_id_equal(from, &ledger->self->id) &&
+           worker_rule_from(ledger->fleet, from, WORKER_MESSAGE, MESSAGE_COMPARE) != WORKER_ALLOWED;
+}
+
+static bool is_compared(const struct ledger *ledger, const struct node_id *from, const char *job)
+{
+    return !is_limited(ledger, from) ||
+           (job[0] && worker_may_be_asked(ledger->jobs, from, MESSAGE_QUERY_RUNS, job));
+}
+
+static void send_compared(struct ledger *ledger, const struct node_id *to,
+                          const struct message_compared *compared)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_compared_encode(compared, &body);
+    (void)links_send(ledger->net, to, MESSAGE_COMPARED, buffer_view(&body));
+}
+
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_compare compare;
+    struct message_compare compare = {0};
     bool is_well_formed = message_compare_decode(body, &arena, &compare) == 0;
-    if (is_well_formed && compare.count)
+    size_t count = 0;
+    // An honest worker also compares the upstream jobs whose results it holds, so this is not reported.
+    for (size_t i = 0; is_well_formed && i < compare.count; i++)
+        if (is_compared(ledger, from, compare.jobs[i].job))
+            compare.jobs[count++] = compare.jobs[i];
+    if (is_well_formed && compare.count && !count)
+        send_compared(ledger, from, &(struct message_compared){.number = compare.number});
+    compare.count = count;
+    if (count)
         query_disk(ledger, from, &compare);
     return is_well_formed;
 }
@@ -79,9 +109,7 @@ void anti_entropy_reply_done(struct ledger *ledger, const struct anti_entropy_sc
     assert(request && request->reading > 0 && request->compared);
     if (--request->reading)
         return;
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    message_compared_encode(request->compared, &body);
-    (void)links_send(ledger->net, &request->from, MESSAGE_COMPARED, buffer_view(&body));
+    send_compared(ledger, &request->from, request->compared);
     free(request->compared);
     *request = ledger->anti_entropy.requests[--ledger->anti_entropy.request_count];
 }

@@ -1,6 +1,7 @@
 #include "node/core/replication/catch_up_turns.h"
 
 #include "node/core/effect.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
@@ -84,9 +85,10 @@ void catch_up_rows_done(struct ledger *ledger)
 void catch_up_received(struct ledger *ledger, const struct node_id *from, size_t count)
 {
     struct catch_up *state = &ledger->catch_up;
-    if (count)
+    // Other jobs wait for a catch-up to end, so a worker's does not count.
+    if (count && worker_rule_from(ledger->fleet, from, WORKER_MESSAGE, MESSAGE_CATCH_UP) == WORKER_ALLOWED)
         state->quiet_ms = ledger->self->now_ms + CATCH_UP_QUIET_MS;
-    else if (node_id_equal(from, &state->sender))
+    if (!count && node_id_equal(from, &state->sender))
         end_turn(ledger);
 }
 

@@ -2,6 +2,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
@@ -89,8 +90,8 @@ size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, 
     return find_holders(ledger, jobs, job_count, false, holders);
 }
 
-bool replication_send(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
-                      size_t count)
+bool replication_send_needed(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
+                             size_t count)
 {
     bool is_sent = true;
     for (size_t at = 0; is_sent && at < count;) {
@@ -99,6 +100,22 @@ bool replication_send(struct ledger *ledger, const struct node_id *to, const str
         is_sent = links_send(ledger->net, to, MESSAGE_STORE, buffer_view(&body));
     }
     return is_sent;
+}
+
+static bool may_read(const struct ledger *ledger, const struct node_id *to, struct bytes envelope)
+{
+    return node_id_equal(to, &ledger->self->id) || worker_may_read(ledger->jobs, to, MESSAGE_STORE, envelope);
+}
+
+bool replication_send(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
+                      size_t count)
+{
+    AUTO_FREE struct bytes *readable = base_alloc(count + 1, sizeof *readable);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (may_read(ledger, to, envelopes[i]))
+            readable[kept++] = envelopes[i];
+    return replication_send_needed(ledger, to, readable, kept);
 }
 
 static struct replication_holder *find_holder(const struct replication_item *item, const struct node_id *id)
@@ -115,7 +132,7 @@ static void offer(struct ledger *ledger, const struct replication_item *item,
     struct bytes envelope = buffer_view(&item->envelope);
     holder->is_deferred = envelope.data[0] != ENVELOPE_RESULT && links_is_congested(ledger->net, &holder->id);
     if (!holder->is_deferred)
-        (void)replication_send(ledger, &holder->id, &envelope, 1);
+        (void)replication_send_needed(ledger, &holder->id, &envelope, 1);
 }
 
 // Sends a record to its online recipients. Resends skip nodes whose disk has failed.
@@ -158,7 +175,10 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
     struct node_id holders[REPLICATION_HOLDER_MAX];
     struct replication_item item = {.id = *id, .ticket = ledger->self->outbox.ticket};
     assert(item.ticket > 0 && job_count > 0); // the record was just written and names a job
-    item.holder_count = find_holders(ledger, jobs, job_count, true, holders);
+    const size_t count = find_holders(ledger, jobs, job_count, true, holders);
+    for (size_t i = 0; i < count; i++)
+        if (may_read(ledger, &holders[i], envelope))
+            holders[item.holder_count++] = holders[i];
     if (!item.holder_count && ledger->self->settled_ticket >= item.ticket)
         return;
     item.holders = base_alloc(item.holder_count, sizeof *item.holders);
@@ -239,7 +259,7 @@ void replication_connected(struct ledger *ledger, const struct node_id *node)
         struct replication_item *item = &ledger->replication.items[i];
         struct replication_holder fallback = {.id = *node};
         struct replication_holder *holder = item->holder_count ? find_holder(item, node) : &fallback;
-        if (holder)
+        if (holder && (item->holder_count || may_read(ledger, node, buffer_view(&item->envelope))))
             offer(ledger, item, holder);
     }
 }

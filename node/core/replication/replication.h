@@ -92,8 +92,12 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
                             struct node_id holders[REPLICATION_HOLDER_MAX], size_t *count);
 
 // Sends ledger records, batched into as few messages as possible. Returns false if not all could be sent.
+// A worker gets only those that it may read (job/worker_scope.h).
 bool replication_send(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
                       size_t count);
+// Like replication_send(), for records that a task of the recipient needs, so a worker gets them too.
+bool replication_send_needed(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
+                             size_t count);
 // Handles a newly opened link to `node`: resends the records that the node has not acknowledged, and sends it
 // those that have no other recipient.
 void replication_connected(struct ledger *ledger, const struct node_id *node);

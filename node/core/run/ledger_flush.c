@@ -5,6 +5,7 @@
 #include "node/core/event.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
@@ -18,6 +19,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
+#include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
 
@@ -43,6 +45,28 @@ static const char *job_at(const struct batch *batch, size_t index)
     return (const char *)batch->items.any + index * batch->items.item_size;
 }
 
+static bool may_reach_worker(struct runs *runs, const char *name)
+{
+    const struct job *job = jobs_find(runs->jobs, name);
+    const bool has_rules = job && job->row && job->row->active && !job->spec.runs_anywhere;
+    return (has_rules && definition_allows_workers(jobs_definition(runs->jobs, job))) ||
+           completions_may_reach_worker(runs->sources, name);
+}
+
+// Returns true if item `index` must not share a record with the item before it. A record is shown to a
+// worker, or accepted from one, as a whole.
+static bool is_for_other_reader(struct runs *runs, const struct batch *batch, size_t index)
+{
+    const struct ledger_claim *claims = batch->items.claims;
+    const char *job = job_at(batch, index), *before = job_at(batch, index - 1);
+    if (strcmp(job, before) == 0)
+        return batch->kind == ENVELOPE_CLAIM &&
+               !node_id_equal(&claims[index].executor, &claims[index - 1].executor) &&
+               may_reach_worker(runs, job);
+    return fleet_is_worker(runs->jobs->fleet, &runs->self->id) || may_reach_worker(runs, job) ||
+           (strcmp(before, job_at(batch, 0)) == 0 && may_reach_worker(runs, before));
+}
+
 // Returns how many items, from the start of the batch, fit in one record. A record goes to the replicas of
 // all jobs that it mentions, and the number of recipients is limited. So is the size of its values and
 // causes.
@@ -58,7 +82,7 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
                 batch->items.results[count].values.size + batch->items.results[count].cause_record.size;
         else if (batch->kind == ENVELOPE_SKIP)
             values_size += batch->items.skips[count].cause_record.size;
-        if (count && values_size > LIMIT_VALUES_SIZE_MAX)
+        if (count && (values_size > LIMIT_VALUES_SIZE_MAX || is_for_other_reader(runs, batch, count)))
             return count;
         if (strcmp(job, last) == 0)
             continue;

@@ -2,6 +2,8 @@
 
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
@@ -9,6 +11,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
@@ -217,9 +220,21 @@ void log_finish(struct runs *runs, struct log *log)
     send_records(runs, log, UINT64_MAX);
 }
 
-static void write_record(struct runs *runs, struct log *log, const struct ledger_segment *segments,
-                         size_t count)
+// Adds what peers need to verify that a worker's output belongs to its own run.
+static void prove_run(const struct runs *runs, struct log *log, struct ledger_segment *segment)
 {
+    const struct run *run = CONTAINER_OF(log, struct run, log);
+    struct ledger_occurrence occurrence = jobs_occurrence(jobs_find(runs->jobs, run->job), &run->key);
+    occurrence.incarnation = run->incarnation;
+    segment->occurrence = occurrence_id_of(&occurrence).hash;
+    segment->generation = run->start.generation;
+    segment->attempt = run->attempt;
+}
+
+static void write_record(struct runs *runs, struct log *log, struct ledger_segment *segments, size_t count)
+{
+    for (size_t i = 0; i < count && fleet_is_worker(runs->jobs->fleet, &runs->self->id); i++)
+        prove_run(runs, log, &segments[i]);
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct buffer envelope = {0};
     ledger_segments_encode(segments, count, &body);

@@ -260,8 +260,18 @@ static bool send(struct net *net, const struct node_id *node, enum message_type 
     return true;
 }
 
+bool links_may_send(const struct net *net, const struct node_id *node, enum message_type type)
+{
+    const struct node_id *self = &net->self->id;
+    return node_id_equal(node, self) || !message_is_known((uint8_t)type) ||
+           (worker_rule_to(net->fleet, node, (uint8_t)type) != WORKER_REFUSED &&
+            worker_rule_from(net->fleet, self, WORKER_MESSAGE, (uint8_t)type) != WORKER_REFUSED);
+}
+
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
+    if (!links_may_send(net, node, type))
+        return false;
     stall_on_sent(net->fleet, type);
     return send(net, node, type, body, false);
 }

@@ -26,28 +26,30 @@
 #include <stdlib.h>
 // --- matching events to a trigger ---
 
-static bool is_from(const struct self *self, const struct definition_trigger *trigger,
-                    const struct event_set_item *item)
+static bool is_from(const struct self *self, const struct definition *definition,
+                    const struct definition_trigger *trigger, const struct event_set_item *item)
 {
     if (!item->is_from_node)
         return trigger->from != DEFINITION_FROM_NODES;
     const struct directory_node *node = directory_find(&self->directory, &item->signer);
     return trigger->from != DEFINITION_FROM_OPERATORS && node &&
-           directory_node_matches(node, &trigger->where, trigger->node);
+           directory_node_fires(node, definition, trigger);
 }
 
-bool event_trigger_matches(const struct self *self, const struct definition_trigger *trigger,
-                           const struct event_set_item *event)
+bool event_trigger_matches(const struct self *self, const struct definition *definition,
+                           const struct definition_trigger *trigger, const struct event_set_item *event)
 {
-    return !event->is_denied && name_glob(trigger->name, event->name) && is_from(self, trigger, event);
+    return !event->is_denied && name_glob(trigger->name, event->name) &&
+           is_from(self, definition, trigger, event);
 }
 
 static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,
                           const struct event_set_item *item)
 {
-    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct definition_trigger *trigger = &definition->triggers[index];
     return item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
-           event_trigger_matches(schedule->self, trigger, item) &&
+           event_trigger_matches(schedule->self, definition, trigger, item) &&
            stamp_wall_ms(item->stamp) >= jobs_labelled_ms(schedule->jobs, job);
 }
 

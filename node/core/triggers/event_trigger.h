@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct definition;
 struct definition_trigger;
 struct event_set_item;
 struct job;
@@ -16,8 +17,8 @@ struct schedule;
 struct self;
 
 // Returns true if the trigger accepts the event's name and sender.
-bool event_trigger_matches(const struct self *self, const struct definition_trigger *trigger,
-                           const struct event_set_item *event);
+bool event_trigger_matches(const struct self *self, const struct definition *definition,
+                           const struct definition_trigger *trigger, const struct event_set_item *event);
 // Starts a run for each matching event that has none yet. Only the job's owner starts runs.
 void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
 

@@ -19,19 +19,20 @@
 
 enum { LAST_MS = 5000 }; // a change that still waits this close to its expiry is given up
 
-bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
+bool triggers_matches_member(const struct self *self, const struct definition *definition,
+                             const struct definition_trigger *trigger,
                              const struct member_events_change *change)
 {
     const struct directory_node *node = directory_find(&self->directory, &change->member.node);
     return node && (trigger->changes & change->member.change) &&
-           directory_node_matches(node, &trigger->where, trigger->node);
+           directory_node_fires(node, definition, trigger);
 }
 
 static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,
                            const struct member_events_change *change)
 {
-    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
-    return triggers_matches_member(schedule->self, trigger, change) &&
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    return triggers_matches_member(schedule->self, definition, &definition->triggers[index], change) &&
            change->at_ms > stamp_wall_ms(job->spec.since) &&
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }

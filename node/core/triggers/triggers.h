@@ -27,6 +27,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct definition;
 struct definition_trigger;
 struct frame;
 struct job;
@@ -64,7 +65,8 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
 
 // Returns true if the trigger accepts the kind of change and its node.
-bool triggers_matches_member(const struct self *self, const struct definition_trigger *trigger,
+bool triggers_matches_member(const struct self *self, const struct definition *definition,
+                             const struct definition_trigger *trigger,
                              const struct member_events_change *change);
 
 // The scans of member_trigger.c and boot_trigger.c. Called only by triggers.c.

@@ -106,7 +106,7 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
         return check_need(check, &check->event->id);
     if (node->is_revoked)
         return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
-    if (!directory_node_matches(node, &trigger->where, trigger->node))
+    if (!directory_node_fires(node, &check->definition, trigger))
         return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
     return 0;
 }
@@ -177,7 +177,7 @@ static int verify_member(struct check *check, const struct definition_trigger *t
         return check_deny(check, REASON_MEMBER_EVENT_OTHER_KIND);
     if (!node)
         return check_deny(check, REASON_MEMBER_UNVERIFIED);
-    if (!directory_node_matches(node, &trigger->where, trigger->node))
+    if (!directory_node_fires(node, &check->definition, trigger))
         return check_deny(check, REASON_MEMBER_EVENT_OTHER_NODE, node->name);
     check->member = node;
     check->starts_per_hour = starts_per_hour(check, trigger);

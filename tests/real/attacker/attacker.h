@@ -53,6 +53,9 @@ int attacker_put(int argc, char **argv);
 // `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until
 // the peer has processed them.
 int attacker_push(int argc, char **argv);
+// `snoop DIR ADDRESS JOB`: asks a peer for the job's history with the keys of the node in DIR, and prints the
+// number of records in the answer.
+int attacker_snoop(int argc, char **argv);
 // `pester DIR ADDRESS SECONDS JOB`: attacks a peer over successive links with the keys of the node in DIR.
 // Sends floods of queries without reading the replies, garbage of every message type, bogus relay requests,
 // and forged records for JOB, which another node owns and which is due every second.

@@ -72,3 +72,42 @@ int attacker_push(int argc, char **argv)
     attacker_link_close(&link);
     return 0;
 }
+
+// Adds the number of records in the pending replies to *count. Returns true after the last reply.
+static bool count_records(struct stream *stream, size_t *count)
+{
+    struct stream_event event;
+    while (stream_next(stream, &event)) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct message_reply reply;
+        if (event.kind != STREAM_EVENT_FRAME || event.type != MESSAGE_REPLY ||
+            message_reply_decode(event.payload, &arena, &reply))
+            continue;
+        *count += reply.envelopes.count;
+        if (reply.done)
+            return true;
+    }
+    return false;
+}
+
+int attacker_snoop(int argc, char **argv)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct attacker_link link;
+    struct message_query query = {
+        .type = MESSAGE_QUERY_RUNS, .number = 1, .limit = 20, .until_ms = LIMIT_WALL_MS_MAX};
+    size_t count = 0;
+    (void)argc;
+    snprintf(query.job, sizeof query.job, "%s", argv[2]);
+    message_query_encode(&query, &body);
+    attacker_link_open(&link, argv[0], argv[1]);
+    if (stream_send(&link.stream, MESSAGE_QUERY_RUNS, buffer_view(&body)) != 0)
+        attacker_fail("the stream is not open");
+    do {
+        if (!attacker_link_flush(&link) || !attacker_link_receive(&link))
+            attacker_fail("the node did not answer: %s", strerror(errno));
+    } while (!count_records(&link.stream, &count));
+    printf("%zu\n", count);
+    attacker_link_close(&link);
+    return 0;
+}

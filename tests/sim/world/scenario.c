@@ -1,5 +1,6 @@
 #include "tests/sim/world/scenario.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_receive.h"
@@ -45,8 +46,32 @@ struct sim *scenario_begin_with_workers(uint64_t seed, size_t peer_count, size_t
     return sim;
 }
 
+// Fails the simulation if the node has refused a message or record of an honest node that was never a peer.
+static void check_refusals(struct sim *sim, const struct core *core)
+{
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_identity *identity = sim->nodes[i]->identity;
+        const struct directory_node *node = directory_find(&core->self.directory, &identity->id);
+        const struct worker_refusal *entry =
+            FIND_BY(core->fleet.refusals.items, core->fleet.refusals.count, node, &identity->id);
+        if (sim->nodes[i]->is_malicious || !node || directory_node_may_admit(node))
+            continue;
+        if (entry && (entry->kind || entry->job[0]))
+            sim_fail(sim, "honest worker %s was refused: %s", identity->name,
+                     entry->kind ? entry->kind : entry->job);
+        for (size_t k = 0; k < core->ingest.held.count; k++)
+            if (node_id_equal(&core->ingest.held.items[k].signer, &identity->id) &&
+                held_is_reported(&core->ingest.held.items[k], &core->self))
+                sim_fail(sim, "a record of honest worker %s was refused: %s", identity->name,
+                         core->ingest.held.items[k].job);
+    }
+}
+
 void scenario_end(struct sim *sim)
 {
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->core)
+            check_refusals(sim, sim->nodes[i]->core);
     char failure[sizeof sim->failure];
     memcpy(failure, sim->failure, sizeof failure);
     sim_free(sim);

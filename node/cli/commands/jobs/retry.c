@@ -141,7 +141,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind == DEFINITION_EVENT && name_glob(trigger->name, name) &&
             trigger->from != (node ? DEFINITION_FROM_OPERATORS : DEFINITION_FROM_NODES) &&
-            (!node || directory_node_matches(node, &trigger->where, trigger->node)))
+            (!node || directory_node_fires(node, definition, trigger)))
             return true;
     }
     return false;
@@ -190,7 +190,7 @@ static int copy_member(struct repeat *repeat, const struct frame_member *change)
     for (size_t i = 0; node && kind[0] && i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind != DEFINITION_MEMBER || !(trigger->changes & change->change) ||
-            !directory_node_matches(node, &trigger->where, trigger->node))
+            !directory_node_fires(node, definition, trigger))
             continue;
         add_due(repeat, repeat->run->due_ms);
         add_context(repeat, "KATYDID_MEMBER", node->name);

@@ -119,6 +119,21 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
     return false;
 }
 
+bool completions_may_reach_worker(struct trigger_sources *sources, const char *job)
+{
+    const struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct completions_downstream *downstream = &store->downstreams[i];
+        bool is_upstream = false;
+        for (enum ledger_status status = LEDGER_DENIED; status <= LEDGER_OK && !is_upstream; status++)
+            is_upstream = !downstream->job->spec.runs_anywhere && is_wanted(downstream, job, false, status);
+        if (is_upstream && definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
+            return true;
+    }
+    return false;
+}
+
 bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream,
                            const struct completions_item *item)

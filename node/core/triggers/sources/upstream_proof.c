@@ -116,7 +116,7 @@ bool completions_send(struct trigger_sources *sources, const struct job *job, co
     bool is_found = find_upstreams(sources, job, key, &view, &found);
     for (size_t i = 0; to && is_found && i < found.count; i++) {
         const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
-        (void)replication_send(sources->ledger, to, &envelope, 1);
+        (void)replication_send_needed(sources->ledger, to, &envelope, 1);
     }
     return is_found;
 }

@@ -43,13 +43,25 @@ static void events_and_membership_changes_match_only_the_holder(void **state)
     (void)state;
     const struct definition_trigger trigger = {
         .name = "main/built", .node = "prod", .from = DEFINITION_FROM_NODES, .changes = 1};
+    const struct definition job = {0};
     const struct event_set_item event = {.name = "main/built", .signer = node.id, .is_from_node = true};
     const struct member_events_change change = {.member = {.node = node.id, .change = 1}};
-    assert_true(event_trigger_matches(&self, &trigger, &event));
-    assert_true(triggers_matches_member(&self, &trigger, &change));
+    assert_true(event_trigger_matches(&self, &job, &trigger, &event));
+    assert_true(triggers_matches_member(&self, &job, &trigger, &change));
     node.has_lost_name = true;
-    assert_false(event_trigger_matches(&self, &trigger, &event));
-    assert_false(triggers_matches_member(&self, &trigger, &change));
+    assert_false(event_trigger_matches(&self, &job, &trigger, &event));
+    assert_false(triggers_matches_member(&self, &job, &trigger, &change));
+}
+
+static void a_worker_fires_only_triggers_that_opt_in(void **state)
+{
+    (void)state;
+    const struct definition job = {0}, job_of_workers = {.workers = DEFINITION_WORKERS_YES};
+    const struct definition_trigger any = {0}, named = {.node = "prod"};
+    node.is_worker = true;
+    assert_false(directory_node_fires(&node, &job, &any));
+    assert_true(directory_node_fires(&node, &job, &named));
+    assert_true(directory_node_fires(&node, &job_of_workers, &any));
 }
 
 int main(void)
@@ -57,6 +69,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(results_count_only_from_the_holder, setup),
         cmocka_unit_test_setup(events_and_membership_changes_match_only_the_holder, setup),
+        cmocka_unit_test_setup(a_worker_fires_only_triggers_that_opt_in, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,23 @@
+// worker_scope.h - decides what belongs to a worker's own tasks, for the rows of membership/worker_rules.h
+// that say WORKER_OWN. Every function here passes everything if the node is a peer.
+#ifndef NODE_CORE_JOB_WORKER_SCOPE_H
+#define NODE_CORE_JOB_WORKER_SCOPE_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+struct jobs;
+
+// Returns true if `node` may speak of the job in a message of this type: the job runs there, or did until
+// recently. A worker calls this with its own id before it reports on a job.
+bool worker_may_speak(const struct jobs *jobs, const struct node_id *node, uint8_t type, const char *job);
+// Like worker_may_speak(), for a received message. Notes a refusal for `status`.
+bool worker_is_heard(const struct jobs *jobs, const struct node_id *from, uint8_t type, const char *job);
+// Returns true if `node` may be asked about the job in a message of this type: the job has run there at some
+// time, or is "" for all jobs. A worker that is not asked cannot delay the answer either.
+bool worker_may_be_asked(const struct jobs *jobs, const struct node_id *node, uint8_t type, const char *job);
+// Returns true if a ledger record may go to `node` in a message of this type. A worker gets the records that
+// it signed, and those that only assign its attempts or close its due times.
+bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_t type, struct bytes record);
+
+#endif

@@ -1,0 +1,69 @@
+# test_hostile_worker.py - a worker in a stranger's hands changes nothing about a job that does not run on it, and
+# reads none of its history. The attack lasts a few seconds, or five minutes with KATYDID_FULL=1.
+import os
+import subprocess
+import time
+import unittest
+
+import fleet
+import fleet_case
+import network
+
+ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(os.path.dirname(fleet.BINARY), "tests", "real", "attacker_tool"))
+
+
+@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+class HostileWorker(fleet_case.FleetCase):
+    def setUp(self):
+        self.prod = self.fleet.first_node("prod")
+        self.spare = self.fleet.join("spare", self.prod)
+        self.kiosk = self.fleet.join("kiosk", self.prod, "--worker")
+        self.target = f"{self.prod.address}:{network.PORT}"
+        for node in (self.spare, self.kiosk):
+            fleet.wait_until(lambda node=node: any(member["name"] == node.name and member["state"] == "alive"
+                                                   for member in self.prod.ask("members")["items"]), 30, f"{node} is online")
+
+    def attack(self, *arguments, timeout=120):
+        return subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=timeout, check=True).stdout
+
+    def forge_success(self, signer, job):
+        path = self.fleet.path("record")
+        self.attack("sign-run", path, signer.directory, "ok", f"main/{job}", str(int(time.time() * 1000)))
+        self.attack("push", signer.directory, self.target, path)
+
+    def ended(self, job):
+        return [row for row in self.prod.runs(job, status=None) if row["outcome"]]
+
+    def accuses_kiosk(self):
+        return "may be compromised, run `katydid expel kiosk`" in " ".join(self.prod.run("status", status=None).stdout.split())
+
+    def test_other_jobs_are_untouched(self):
+        seconds = fleet.count(4, 300)
+        self.prod.add("own", "--at", "in 9h", "--node", "kiosk", "--shell", "echo from the kiosk")
+        self.prod.run("run", "own", "--wait")
+        fleet.wait_until(lambda: self.ended("own"), 30, "the worker's result arrives")
+        self.assertFalse(self.accuses_kiosk(), "an honest worker is not reported")
+        for node in (self.spare, self.kiosk):  # from now on the attack tool uses their keys
+            node.stop()
+        self.prod.add("tick", "--every", "1s", "--busy", "queue", "--shell", "echo private")
+        self.prod.add("build", "--at", "in 9h", "--shell", "true")
+        self.prod.add("deploy", "--after", "build", "--shell", "true")
+        fleet.wait_until(lambda: any(row["outcome"] == "ok" for row in self.ended("tick")), 60, "the job runs")
+        begun = {row["due"] for row in self.prod.runs("tick", status=None)}
+
+        self.attack("pester", self.kiosk.directory, self.target, str(seconds), "main/tick", timeout=seconds + 120)
+        self.forge_success(self.kiosk, "build")
+        fleet.wait_until(self.accuses_kiosk, 30, "status names the worker")
+        rows = [row for row in self.prod.runs("tick", status=None) if row["outcome"] and row["due"] not in begun]
+        self.assertEqual({(row["outcome"], row["node"]) for row in rows}, {("ok", "prod")})
+        self.assertEqual((self.ended("build"), self.ended("deploy")), ([], []))
+        self.assertEqual(self.attack("snoop", self.kiosk.directory, self.target, "main/tick").strip(), "0")
+
+        # The same requests have their effect with a peer's key.
+        self.assertNotEqual(self.attack("snoop", self.spare.directory, self.target, "main/tick").strip(), "0")
+        self.forge_success(self.spare, "build")
+        fleet.wait_until(lambda: self.ended("deploy"), 30, "deploy follows a peer's result")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
