@@ -16,7 +16,7 @@ static const struct {
     const char *id_prefix; // first 8 bytes of the record id, in hex
 } pinned[] = {
     {ENVELOPE_GENESIS, 64, "552c714eb7074334"},    {ENVELOPE_AUTHORITY, 88, "7e3e1939bfcbd498"},
-    {ENVELOPE_INVITE, 86, "0b7a4d9ac0d36fcf"},     {ENVELOPE_ADMISSION, 184, "00e58d5079e0f913"},
+    {ENVELOPE_INVITE, 86, "0b7a4d9ac0d36fcf"},     {ENVELOPE_ADMISSION, 251, "b8a3fe85de298127"},
     {ENVELOPE_KEYS, 77, "445bd3cd80e64176"},       {ENVELOPE_NODE, 114, "f6ee7c4ed091d5a2"},
     {ENVELOPE_DEFINITION, 78, "19e712bb68c1ec78"}, {ENVELOPE_PAUSE, 120, "2da4d271944075f3"},
     {ENVELOPE_DELETE, 28, "08b11abfaa83bae5"},     {ENVELOPE_RUN_REQUEST, 98, "13381ee329f82545"},
