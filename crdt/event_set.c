@@ -150,8 +150,7 @@ static int authorize(const struct event_set_trust *trust, struct event_set_item 
     if (!item->is_from_node)
         return authorize_operator(trust, item);
     const struct directory_node *node = directory_find(trust->directory, &item->signer);
-    item->is_denied = !node || node->is_revoked;
-    return node && node->is_revoked ? EVENT_SET_VOID : 0;
+    return !node ? EVENT_SET_SIGNER_UNKNOWN : node->is_revoked ? EVENT_SET_VOID : 0;
 }
 
 // --- adding events ---------------------------------------------------------------

@@ -87,7 +87,7 @@ int event_set_restore(struct event_set *set, const struct event_set_trust *trust
                       struct bytes envelope) WARN_UNUSED;
 
 // Checks again whether the signer of each event is authorized. Call after a key was revoked, an operator's
-// permissions were reduced or a node's labels changed.
+// permissions were reduced or a node left the directory.
 void event_set_recheck(struct event_set *set, const struct event_set_trust *trust);
 // Drops expired events. The time is rounded down to the minute so that nodes with slightly different clocks
 // agree.

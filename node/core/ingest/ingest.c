@@ -145,6 +145,9 @@ static int add_to_directory(struct ingest *ingest, const struct envelope *envelo
         result->id = ingest_id(ingest, envelope);
         if (origin != INGEST_DISK)
             apply_purge(ingest, &result->id);
+        // An operator's record may have removed nodes. Nodes that lack their events would refuse them now.
+        if (envelope->kind == ENVELOPE_NODE || envelope->kind == ENVELOPE_INVITE)
+            custom_events_recheck(ingest->sources);
         return 0;
     case DIRECTORY_KNOWN:
     case DIRECTORY_OUTDATED:

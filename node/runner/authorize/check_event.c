@@ -286,9 +286,9 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!signer)
         return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
-    // Any node may say that an old run did not happen, and the runner cannot tell the age of another job's
+    // Any peer may say that an old run did not happen, and the runner cannot tell the age of another job's
     // run.
-    if (result->statement.is_open_to_all)
+    if (result->statement.is_open_to_all && !signer->is_worker)
         return 0;
     const struct rollback_entry *latest = name_split_job(result->job, namespace_name, name)
                                               ? rollback_find(&verified->rollback, namespace_name, name)

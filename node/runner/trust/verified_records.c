@@ -164,8 +164,10 @@ int verified_sync(struct verified_records *verified)
 
 const struct directory_node *verified_node(const struct verified_records *verified, const struct node_id *id)
 {
-    const struct directory_node *node = directory_find(&verified->directory, id);
-    return node ? node : directory_find(&verified->others, id);
+    // `directory` also has the nodes that invited this one, but without their later labels and expulsions
+    const struct directory_node *node =
+        node_id_equal(id, &verified->self) ? NULL : directory_find(&verified->others, id);
+    return node ? node : directory_find(&verified->directory, id);
 }
 
 const struct directory_node *verified_find_node(const struct verified_records *verified,
