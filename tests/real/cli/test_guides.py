@@ -18,7 +18,7 @@ import fleet_case
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets")
-COVERED_ELSEWHERE = ("http-api",)  # real.http runs its recipes
+COVERED_ELSEWHERE = ("http-api", "workers")  # real.http and real.workers run their commands
 BLOCK = re.compile(r"(<!-- not run by the guide test: .* -->\n)?```(\w*)\n((?:.*\n)*?)```")
 
 
