@@ -57,6 +57,10 @@ class Secrets(fleet_case.FleetCase):
 
 
 class OneNode(Secrets):
+    def test_value_too_short_to_mask_gets_a_notice(self):
+        self.assertIn("not masked", self.set("PIN", "123").stderr)
+        self.assertNotIn("not masked", self.set("PIN", "1234").stderr)
+
     def test_bad_input_gets_one_error_that_never_repeats_the_value(self):
         for arguments, value, status, text in (
                 (("set", "TOKEN", "hunter2"), "", fleet.USAGE, "never an argument"),

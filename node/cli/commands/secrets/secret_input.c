@@ -9,6 +9,7 @@
 #include "node/cli/keys/passphrase.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "node/runner/masking/masker.h"
 
 static int read_file(int file, const char *source, struct secret_value *value)
 {
@@ -66,5 +67,8 @@ int secret_input_read(const struct secret_command *command, struct secret_value 
             "the value of %s is larger than %d KiB; encrypt a large file yourself, and store "
             "its key as the secret",
             command->shown.text, SECRET_VALUE_SIZE_MAX / 1024);
+    if (ret_value->size < MASKER_SIZE_MIN)
+        print_notice("the value of %s is shorter than %d bytes, so it is not masked in the output of jobs",
+                     command->shown.text, MASKER_SIZE_MIN);
     return COMMAND_DONE;
 }
