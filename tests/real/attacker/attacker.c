@@ -82,6 +82,7 @@ static const struct {
     {"sign-node", 6, attacker_sign_node},
     {"sign-admission", 5, attacker_sign_admission},
     {"sign-run", 5, attacker_sign_run},
+    {"sign-secret", 5, attacker_sign_secret},
     {"snoop", 3, attacker_snoop},
 };
 

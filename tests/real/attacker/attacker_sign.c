@@ -1,5 +1,6 @@
 // attacker_sign.c - uses real keys to sign records that the keys are not authorized to sign.
 #include <fcntl.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include "proto/peer/invite_token.h"
 #include "proto/record/admission_proof.h"
 #include "proto/record/definition.h"
+#include "proto/record/secret_record.h"
 #include "tests/real/attacker/attacker.h"
 
 enum { SINCE_MS = 3600 * 1000, WEEK_MS = 7 * 24 * 3600 * 1000 };
@@ -118,6 +120,34 @@ int attacker_sign_admission(int argc, char **argv)
                          &planted.secret);
     admission_encode(&admission, &body);
     envelope_sign(&inviter, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
+    write_record(argv[0], &envelope);
+    return 0;
+}
+
+int attacker_sign_secret(int argc, char **argv)
+{
+    (void)argc;
+    const struct envelope_signer signer = signer_of(argv[1]), reader = signer_of(argv[3]),
+                                 node = signer_of(argv[4]);
+    struct secret_reader readers[] = {{.id = node_id_of(&reader.key)}, {node_id_of(&node.key), {{9}}}};
+    const struct secret_sealing sealing = {.fleet = &signer.fleet,
+                                           .readers = readers,
+                                           .reader_count = COUNT_OF(readers),
+                                           .ephemeral_key = {{1}}};
+    struct secret secret = {.namespace_name = "lab",
+                            .name = "TOKEN",
+                            .incarnation = 1,
+                            .version = 1,
+                            .stamp = stamp_of_wall_ms(clock_wall_ms()),
+                            .authority_number = strtoull(argv[2], NULL, 10),
+                            .selection.has_workers = true};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    if (crypto_sign_ed25519_pk_to_curve25519(readers[0].key.b, reader.key.b) != 0 ||
+        !secret_seal(&secret, &(struct secret_value){1, "x"}, &sealing, &arena))
+        attacker_fail("cannot seal to the key in %s", argv[3]);
+    secret_encode(&secret, &body);
+    envelope_sign(&signer, ENVELOPE_SECRET, buffer_view(&body), &envelope);
     write_record(argv[0], &envelope);
     return 0;
 }

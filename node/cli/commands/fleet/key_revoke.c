@@ -212,8 +212,16 @@ static int collect_secrets(struct revoking *revoking)
         // A secret that reduced permissions had disabled stays disabled.
         if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX)
             continue;
-        json_array_append_new(revoking->secrets,
-                              document_text(secrets_name(secret.namespace_name, secret.name).text));
+        const struct secret_name name = secrets_name(secret.namespace_name, secret.name);
+        // `secret set` trusts the selection of a record whose signer is among its recipients.
+        if (revoking->adopts && secret_find_recipient(&secret, &session->signer.operator_->id)) {
+            print_notice(
+                "secret %s is not adopted: its record was crafted to look like yours; replace it with "
+                "`katydid secret set %s --node NODE`",
+                name.text, name.text);
+            continue;
+        }
+        json_array_append_new(revoking->secrets, document_text(name.text));
         if (!revoking->adopts)
             continue;
         RETURN_IF_ERROR(sign_check(&session->signer, request.action, secret.namespace_name, NULL));

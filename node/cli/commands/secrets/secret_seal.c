@@ -107,14 +107,34 @@ static bool confirm(const struct command_line *line)
 
 // ---- secret set ----
 
-// Returns true if a new value may go to the nodes that the present version has: its author is the user or an
-// operator without restrictions. An adopted secret was written by someone else.
+// Returns true if the record's signer is still authorized, and is the user or an operator without
+// restrictions.
+static bool is_signer_trusted(const struct session *session, const struct table_record *record)
+{
+    const struct node_id signer = table_record_signer(record);
+    return record->permission == PERMISSION_GRANTED &&
+           (node_id_equal(&signer, &session->signer.operator_->id) ||
+            scope_is_unrestricted(permission_find_scope(&session->trust.log, &signer)));
+}
+
+// Returns true if a new value may go to the nodes that the present version has. The signer of an adopted
+// secret did not choose them, and is never among its recipients (key_revoke.c).
 static bool is_choice_trusted(const struct session *session, struct table_job *entry)
 {
-    const struct node_id author = table_record_signer(entry->active);
-    return table_job_is_runnable(entry) && secret_find_recipient(table_job_secret(entry), &author) &&
-           (node_id_equal(&author, &session->signer.operator_->id) ||
-            scope_is_unrestricted(permission_find_scope(&session->trust.log, &author)));
+    const struct node_id signer = table_record_signer(entry->active);
+    return is_signer_trusted(session, entry->active) &&
+           secret_find_recipient(table_job_secret(entry), &signer);
+}
+
+// Returns true if an untrusted key deleted the secret. That key could otherwise widen the selection to the
+// default, all peers, by waiting for the owner to set the value again.
+static bool has_untrusted_deletion(const struct session *session, const struct table_job *entry)
+{
+    for (const struct table_record *record = NULL; (record = table_job_next_record(entry, record));)
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == entry->incarnation &&
+            !is_signer_trusted(session, record))
+            return true;
+    return false;
 }
 
 // Asks about the new nodes that need confirmation, and otherwise moves their names to `left_out`.
@@ -153,6 +173,11 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
                              "yourself with --node, --where or --all",
                              draft->name.text, options);
     }
+    if (command->entry && !secret_nodes_has_options(command->line) &&
+        has_untrusted_deletion(&command->session, command->entry))
+        return print_failure("a restricted or revoked key deleted secret %s; choose its nodes again with "
+                             "--node, --where or --all",
+                             draft->name.text);
     if (is_inherited)
         draft->secret.selection = present->selection;
     else
@@ -215,12 +240,15 @@ static json_t *list_removed(const struct session *session, const struct secret *
     return names;
 }
 
+// Decrypts the user's own record. Another key can seal a record to the user too, but signing that again would
+// make its selection look like the user's choice.
 static int open_value(const struct session *session, const struct table_job *entry,
                       const struct secret *present, struct draft *draft)
 {
     const struct signer *signer = &session->signer;
     CLEANUP(wipe_key) struct dh_secret key = operator_key(signer);
-    if (table_job_is_runnable(entry) &&
+    const struct node_id author = table_record_signer(entry->active);
+    if (table_job_is_runnable(entry) && node_id_equal(&author, &signer->operator_->id) &&
         secret_open(present, &session->trust.log.fleet, &signer->operator_->id, &key, &draft->value))
         return COMMAND_DONE;
     return print_failure(
