@@ -3,6 +3,7 @@
 #include "node/core/event.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
+#include "proto/reason/reason.h"
 #include "proto/record/spread_settings.h"
 
 #include <stdlib.h>
@@ -235,6 +236,15 @@ bool history_is_same_run(const struct history_item *a, const struct history_item
     return compare_parent(a, b) == 0;
 }
 
+// Returns true if the row can have tasks. A run that was recorded as started by no node gets them if its
+// nodes return.
+static bool may_have_tasks(const struct history_item *row)
+{
+    const enum reason_code code = reason_code(row->reason);
+    return row->run_count || row->is_derived || code == REASON_EXPIRED_WHILE_OFFLINE ||
+           code == REASON_VERSION_UNUSABLE;
+}
+
 void history_sort_by_run(struct history *history)
 {
     struct history_item *parent = NULL;
@@ -248,7 +258,7 @@ void history_sort_by_run(struct history *history)
         if (due->is_task) {
             due->parent_ms = own_time_ms(parent);
             parent->task_count++;
-        } else if (!has_target && (due->run_count || due->is_derived)) {
+        } else if (!has_target && may_have_tasks(due)) {
             parent = due;
         }
     }

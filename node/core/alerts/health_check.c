@@ -239,6 +239,29 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
                                fleet_node_name(schedule->fleet, &latest->node), job->name);
 }
 
+// Adds a run that expired while all the job's nodes were offline (api/api_unstarted_runs.c), until one of
+// them returns and reports its own task. A worker cannot read that record, so it must succeed first.
+static void check_unstarted(const struct schedule *schedule, const struct job *job,
+                            struct health_summary *summary)
+{
+    const struct job_last *bad = &job->outcomes.outage;
+    bool is_owed = false;
+    if (!bad->due_ms || summary->state >= HEALTH_FAILED)
+        return;
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));) {
+        const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
+        if (!node->is_worker && !fleet_is_offline(schedule->fleet, &node->id))
+            return;
+        is_owed |= !fleet_may_sleep(schedule->fleet, &node->id) && (!own || own->good_ms < bad->due_ms);
+    }
+    if (!is_owed || !owner_is_replica(schedule->jobs, job))
+        return;
+    summary->state = HEALTH_FAILED;
+    summary->bad_ms = summary->since_ms = summary->last_ms = bad->due_ms;
+    summary->status = summary->last_status = (uint8_t)bad->status;
+    summary->is_outage = true;
+}
+
 // --- the decision ---
 
 // Returns the time since which this node would have received all of the job's records if it is a replica: the
@@ -333,8 +356,11 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
                       struct health_check *ret)
 {
     check_job(schedule, job, audience, ret);
-    if (job->spec.is_per_node && !job->spec.is_paused && audience != HEALTH_FOR_ALERTS)
-        check_offline_nodes(schedule, job, audience, ret);
+    if (!job->spec.is_per_node || job->spec.is_paused || audience == HEALTH_FOR_ALERTS)
+        return;
+    check_offline_nodes(schedule, job, audience, ret);
+    if (audience != HEALTH_FOR_METRICS)
+        check_unstarted(schedule, job, &ret->summary);
 }
 
 struct message_health health_check_message(const struct job *job, const struct health_summary *summary)

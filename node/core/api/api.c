@@ -147,7 +147,7 @@ static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
     if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer) ||
-        api_summaries_done(api, answer) || api_missed_done(api, answer))
+        api_summaries_done(api, answer) || api_missed_done(api, answer) || api_unstarted_done(api, answer))
         return;
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
         retired_on_reply(api->ingest, answer);

@@ -35,6 +35,11 @@ struct api_missed {          // a pass over the per-node jobs in search of misse
     bool is_incomplete; // a replica did not answer
 };
 
+struct api_unstarted { // a pass over the jobs in search of runs that no node started (api_unstarted_runs.c)
+    int64_t since_ms, until_ms; // the pass covers the causes that expired in this span of wall time
+    char job[NAME_JOB_SIZE];    // the job that is being queried, or ""
+};
+
 struct api {
     struct self *self;
     struct fleet *fleet;
@@ -45,6 +50,7 @@ struct api {
     struct runs *runs;
     struct ingest *ingest;
     struct api_missed missed;
+    struct api_unstarted unstarted;
 };
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
@@ -204,6 +210,9 @@ bool api_summaries_done(struct api *api, struct answer *answer);
 // second. api_missed_done() gets the end of a query, and returns false if the answer is not its own.
 void api_missed_tick(struct api *api);
 bool api_missed_done(struct api *api, struct answer *answer);
+// The same for expired events and run requests that no node has started (api_unstarted_runs.c).
+void api_unstarted_tick(struct api *api);
+bool api_unstarted_done(struct api *api, struct answer *answer);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

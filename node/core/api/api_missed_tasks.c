@@ -6,12 +6,15 @@
 // From then on the task counts for the job's health like any other.
 #include "node/core/api/api.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
@@ -145,6 +148,17 @@ static void write_missed(struct api *api, struct job *job, const struct history_
     ledger_writer_write_skip(api->ledger, &skip);
 }
 
+// Returns true if the row records a run that expired while all its nodes were offline (api_unstarted_runs.c),
+// and lacks a task that this node owed.
+static bool lacks_own_task(const struct api *api, const struct job *job, const struct history_item *run)
+{
+    const struct directory_node *self = directory_find(&api->self->directory, &api->self->id);
+    return node_id_is_zero(&run->key.target) && reason_code(run->reason) == REASON_EXPIRED_WHILE_OFFLINE &&
+           !FIND_BY(run + 1, run->task_count, key.target, &api->self->id) && self &&
+           MAX_OF(directory_node_joined_ms(self), jobs_labelled_ms(api->jobs, job)) <= run->root.time_ms &&
+           placement_allows(api->jobs, &run->key, &api->self->id);
+}
+
 static void record_missed(struct api *api, struct answer *answer, struct job *job)
 {
     struct history *history = &answer->history;
@@ -153,12 +167,16 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
     // Beyond the limit, the replies may lack a record that exists
     const int64_t since_ms = history->count >= limit ? history_time_ms(&history->items[limit - 1]) : 0;
     api_group_history(api, answer, history, NULL);
-    for (const struct history_item *task = history->items; task < history->items + history->count; task++)
-        if (task->is_derived && node_id_equal(&task->key.target, &api->self->id) &&
-            task->incarnation == job->incarnation && history_time_ms(task) > since_ms &&
-            !attempts_find(&job->attempts, &task->key) && has_expired(api, job, task) &&
-            !is_counted(history, task))
-            write_missed(api, job, task);
+    for (const struct history_item *row = history->items; row < history->items + history->count; row++) {
+        struct history_item task = *row;
+        task.key.target = api->self->id;
+        const bool is_absent =
+            row->is_derived ? node_id_equal(&row->key.target, &api->self->id) : lacks_own_task(api, job, row);
+        if (is_absent && task.incarnation == job->incarnation && history_time_ms(row) > since_ms &&
+            !attempts_find(&job->attempts, &task.key) && has_expired(api, job, &task) &&
+            !is_counted(history, &task))
+            write_missed(api, job, &task);
+    }
 }
 
 bool api_missed_done(struct api *api, struct answer *answer)

@@ -1,8 +1,8 @@
 // api_node_runs.c - the outcome of a run in the history, including one of a job that runs on every node.
 //
 // Such a run has no owner that lists its tasks. It consists of the nodes that wrote a record for it, and of
-// those that match the job now and already did when the run began. That also holds for a run from before an
-// edit of the triggers, as long as the replaced version is known.
+// those that the job selected when the run began and that still have the labels. That also holds for a run
+// from before an edit of the triggers or the selector, as long as the replaced version is known.
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
@@ -121,10 +121,16 @@ static struct node_id *find_expected(const void *context, const struct history_i
     // The nodes of a targeted chain follow from its request and the present triggers
     if (!hash_is_zero(&run->root.request) && (!targeted || !run_version_is_of_schedule(job, &run->key)))
         return NULL;
-    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+    struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);
-    if (firing.at_ms < stamp_wall_ms(definition->nodes_since))
-        return NULL;
+    CLEANUP(run_version_deinit) struct run_version selecting = {0};
+    if (firing.at_ms < stamp_wall_ms(definition->nodes_since)) {
+        if (!run_version_init_at(&selecting, api->jobs, job, firing.at_ms) ||
+            selecting.definition->spread != DEFINITION_SPREAD_ALL ||
+            firing.at_ms < stamp_wall_ms(selecting.definition->nodes_since))
+            return NULL;
+        reach.definition = definition = selecting.definition;
+    }
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &run->key);
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
@@ -145,8 +151,13 @@ static struct node_id *find_expected(const void *context, const struct history_i
 
 static bool is_per_node(const void *context, const struct history_item *row)
 {
-    const struct job *job = jobs_find(((const struct grouping *)context)->api->jobs, row->job);
-    return !jobs_is_task(job, &row->key.target);
+    const struct jobs *jobs = ((const struct grouping *)context)->api->jobs;
+    const struct job *job = jobs_find(jobs, row->job);
+    if (!jobs_is_task(job, &row->key.target))
+        return true;
+    CLEANUP(run_version_deinit) struct run_version version = {0}; // the job may have become a rollout since
+    return job && job->row && run_version_init_at(&version, jobs, job, history_time_ms(row)) &&
+           version.definition->spread == DEFINITION_SPREAD_ALL;
 }
 
 static const struct due *find_trigger(const void *context, const struct history_item *row)

@@ -135,6 +135,7 @@ static void start_round(struct core *core)
     departed_tick(&core->ingest);
     manual_runs_tick(&core->schedule);
     api_missed_tick(&core->api);
+    api_unstarted_tick(&core->api);
     remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);

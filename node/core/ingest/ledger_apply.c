@@ -440,6 +440,21 @@ static void note_blocked(struct ingest *ingest, const struct event_row *row)
         outcomes_add_skip(ingest->jobs, job, skip);
 }
 
+// Lets the outcome of a whole run count for the health of a per-node job, which does not track that run. It
+// is a manual run from before the job ran on every node, or a run that no node started.
+static void note_whole_run(struct ingest *ingest, const struct event_row *row)
+{
+    const struct ledger_occurrence *subject = row_occurrence(row);
+    struct job *job = jobs_find(ingest->jobs, subject->job);
+    if (!job || job->incarnation != subject->incarnation || !node_id_is_zero(&subject->target) ||
+        subject->due_ms)
+        return;
+    if (row->kind == EVENT_ROW_RESULT)
+        outcomes_add_result(ingest->jobs, job, &row->is.result);
+    else if (row->kind == EVENT_ROW_SKIP)
+        outcomes_add_skip(ingest->jobs, job, &row->is.skip);
+}
+
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source)
 {
     ingest->self->clock.has_future |= !is_near(ingest, row_last_due_ms(row));
@@ -472,6 +487,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         apply_result(ingest, job, row);
     else if (job && row->kind == EVENT_ROW_SKIP)
         apply_skip(ingest, job, row, verdict);
+    else if (subject && !row_is_summary(row))
+        note_whole_run(ingest, row);
 }
 
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row)

@@ -318,3 +318,31 @@ bool run_version_init_recent(struct run_version *version, const struct jobs *job
         version->definition = &version->replaced;
     return version->definition != NULL;
 }
+
+bool run_version_init_at(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                         int64_t at_ms)
+{
+    const struct definition *current = jobs_definition(jobs, job);
+    *version = (struct run_version){.id = job->spec.definition_id, .definition = current};
+    for (size_t i = 0; i < current->replaced_count && at_ms < current->replaced[i].until_ms; i++)
+        version->id = current->replaced[i].id;
+    if (!hash_equal(&version->id, &job->spec.definition_id))
+        version->definition = decode(version, jobs, job, &version->id) ? &version->replaced : NULL;
+    return version->definition != NULL;
+}
+
+bool run_version_is_overtaken(const struct jobs *jobs, const struct job *job,
+                              const struct run_request *request)
+{
+    if (request->stamp > job->spec.since) // such an edit begins a new schedule
+        return false;
+    const struct definition *current = jobs_definition(jobs, job);
+    const int64_t due_ms = MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms);
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    size_t i = 0;
+    for (; i < current->replaced_count && due_ms <= current->replaced[i].until_ms; i++)
+        if (!decode(&version, jobs, job, &current->replaced[i].id) ||
+            version.replaced.spread != current->spread)
+            return true;
+    return i == LIMIT_REPLACED_COUNT_MAX;
+}

@@ -20,6 +20,7 @@
 struct attempts_key;
 struct job;
 struct jobs;
+struct run_request;
 
 struct run_version {
     // Record id of the definition; if the run cannot continue, the one that it was claimed with
@@ -62,5 +63,13 @@ enum definition_trigger_kind run_version_trigger_kind(const struct jobs *jobs, c
 // the edit is too long ago for runs with an unsigned cause. Call run_version_deinit() in either case.
 bool run_version_init_recent(struct run_version *version, const struct jobs *jobs, const struct job *job,
                              size_t index);
+// Finds the version that was current at wall time `at_ms`, or the oldest listed one. Returns false if its
+// record is unknown. Call run_version_deinit() in either case.
+bool run_version_init_at(struct run_version *version, const struct jobs *jobs, const struct job *job,
+                         int64_t at_ms);
+// Returns true if an edit may have added or removed `--spread all` since the run request became due. The
+// records of the two placements do not exclude each other, so such a request must not start a run any more.
+bool run_version_is_overtaken(const struct jobs *jobs, const struct job *job,
+                              const struct run_request *request);
 
 #endif

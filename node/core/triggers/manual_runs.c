@@ -9,6 +9,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/job/run_version.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
@@ -53,11 +54,13 @@ static bool concerns(const struct schedule *schedule, const struct job *job,
 }
 
 // Returns true if this is a run request for the job's current incarnation that applies to this node.
+// A request that an edit has overtaken is left to api/api_unstarted_runs.c.
 static bool is_runnable(const struct schedule *schedule, const struct job *job,
                         const struct run_request *request)
 {
     return request->action == RUN_REQUEST_RUN && job && job->row &&
-           job->incarnation == request->incarnation && was_in_fleet(schedule, job, request);
+           job->incarnation == request->incarnation && was_in_fleet(schedule, job, request) &&
+           !run_version_is_overtaken(schedule->jobs, job, request);
 }
 
 // If `text` fills its buffer, cuts it at a character boundary and appends "...".

@@ -71,9 +71,12 @@ void custom_events_recheck(struct trigger_sources *sources)
     drop_from_disk(sources);
 }
 
+// Expired events are kept this long, so that those without a run can be recorded (api/api_unstarted_runs.c)
+enum { KEEP_MS = 40 * 1000 };
+
 void custom_events_tick(struct trigger_sources *sources)
 {
-    event_set_prune(&sources->self->events, clock_aging_ms(sources->self));
+    event_set_prune(&sources->self->events, clock_aging_ms(sources->self) - KEEP_MS);
     drop_from_disk(sources);
 }
 

@@ -303,6 +303,134 @@ static void success_on_every_node_outlasts_the_removal_of_spread(void **state)
     scenario_end(sim);
 }
 
+enum placement { ON_ONE, ON_ALL, IN_SHARDS, ROLLING, PLACEMENT_COUNT };
+
+static void define_placed(struct sim *sim, enum placement placement)
+{
+    struct sim_job job = {.name = "work", .waits = &ON_GO};
+    job.spread = placement == ON_ALL ? DEFINITION_SPREAD_ALL : 0;
+    if (placement == IN_SHARDS)
+        job.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 2};
+    if (placement == ROLLING)
+        job.parts = (struct spread){.kind = SPREAD_ROLLING};
+    scenario_define(sim->nodes[0], &job);
+}
+
+static void manual_run_is_not_repeated_by_an_edit_of_the_placement(void **state)
+{
+    (void)state;
+    static const size_t START_COUNTS[] = {[ON_ONE] = 1, [ON_ALL] = 3, [IN_SHARDS] = 2, [ROLLING] = 3};
+    for (enum placement from = ON_ONE; from < PLACEMENT_COUNT; from++)
+        for (enum placement to = ON_ONE; to < PLACEMENT_COUNT; to++) {
+            if (from == to)
+                continue;
+            struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
+            define_placed(sim, from);
+            sim_run(sim, SECONDS(10));
+            scenario_run_now(sim->nodes[0], "work");
+            sim_run(sim, SECONDS(20));
+            define_placed(sim, to);
+            sim_run(sim, SECONDS(20));
+            assert_int_equal(scenario_starts(sim, "work"), START_COUNTS[from]);
+            restart_all(sim);
+            sim_run(sim, MINUTES(9)); // the request expires
+            assert_int_equal(scenario_starts(sim, "work"), START_COUNTS[from]);
+            assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).run_count, 1);
+            assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+            assert_named(sim, false);
+            scenario_run_now(sim->nodes[0], "work");
+            sim_run(sim, SECONDS(20));
+            assert_int_equal(scenario_starts(sim, "work"), START_COUNTS[from] + START_COUNTS[to]);
+            scenario_end(sim);
+        }
+}
+
+static void waiting_manual_run_is_missed_after_an_edit_of_the_placement(void **state)
+{
+    (void)state;
+    for (int was_everywhere = 0; was_everywhere < 2; was_everywhere++) {
+        struct sim_job job = PINNED;
+        job.spread = was_everywhere ? DEFINITION_SPREAD_ALL : 0;
+        struct sim *sim = begin_without_n3(3, &job);
+        scenario_run_now(sim->nodes[0], "work");
+        sim_run(sim, SECONDS(5));
+        define_placed(sim, was_everywhere ? ON_ONE : ON_ALL);
+        bring_back_after(sim, MINUTES(11));
+        end_unhealthy(sim, LEDGER_MISSED, 0);
+    }
+}
+
+// Of six nodes, some are no replicas.
+static void run_is_missed_if_all_its_nodes_are_offline(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct sim_job job = EVERYWHERE;
+        job.node = "n3";
+        struct sim *sim = begin_without_n3(i / 2 ? 6 : 3, &job);
+        if (i % 2)
+            scenario_run_now(sim->nodes[0], "work");
+        else
+            emit(sim, "go", SECONDS(5));
+        sim_run(sim, MINUTES(i % 2 ? 11 : 1));
+        assert_one_run(sim, LEDGER_MISSED, 0);
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        for (size_t k = 0; k < sim->node_count; k++)
+            if (k != 2) {
+                sim_node_kill(sim->nodes[k]);
+                sim_node_start(sim->nodes[k]);
+            }
+        sim_run(sim, MINUTES(2));
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        bring_back_after(sim, MINUTES(3));
+        end_unhealthy(sim, LEDGER_MISSED, 1);
+    }
+}
+
+static void run_in_a_partition_is_not_missed(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.node = "n3";
+    job.work[0] = "for=5000";
+    struct sim *sim = begin(3, &job);
+    sim_run(sim, MINUTES(1));
+    scenario_partition(sim, 3, 4);
+    const struct sim_record event = sim_job_emit(sim, "go", MINUTES(1));
+    struct sim_record copy = {.id = event.id};
+    buffer_add(&copy.envelope, event.envelope.data, event.envelope.size);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], event), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, sim->nodes[2], copy), SIM_PUT_ADDED);
+    sim_run(sim, MINUTES(3));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).run_count, 1);
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+    assert_named(sim, false);
+    scenario_end(sim);
+}
+
+// The edit excludes the absent node, or another one.
+static void absent_node_outlasts_an_edit_of_the_selector(void **state)
+{
+    (void)state;
+    for (int stays_selected = 0; stays_selected < 2; stays_selected++) {
+        struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+        struct sim_job edited = EVERYWHERE;
+        emit(sim, "go", SECONDS(5));
+        sim_run(sim, SECONDS(10));
+        edited.node = stays_selected ? "n3" : "n1";
+        edited.nodes_since_ms = sim_wall_ms(sim);
+        scenario_define(sim->nodes[0], &edited);
+        bring_back_after(sim, MINUTES(70));
+        const struct report report = ask(sim->nodes[0], CONTROL_RUNS);
+        assert_int_equal(report.status, LEDGER_MISSED);
+        assert_int_equal(report.task_count, 3);
+        assert_named(sim, stays_selected);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +445,11 @@ int main(void)
         cmocka_unit_test(failure_outlasts_an_edit_of_the_placement),
         cmocka_unit_test(failed_task_outlasts_the_removal_of_spread),
         cmocka_unit_test(success_on_every_node_outlasts_the_removal_of_spread),
+        cmocka_unit_test(manual_run_is_not_repeated_by_an_edit_of_the_placement),
+        cmocka_unit_test(waiting_manual_run_is_missed_after_an_edit_of_the_placement),
+        cmocka_unit_test(run_is_missed_if_all_its_nodes_are_offline),
+        cmocka_unit_test(run_in_a_partition_is_not_missed),
+        cmocka_unit_test(absent_node_outlasts_an_edit_of_the_selector),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

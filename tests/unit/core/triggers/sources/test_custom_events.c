@@ -112,7 +112,10 @@ static void expired_events_are_deleted_from_the_store(void **state)
     custom_events_tick(&core->sources);
     // Events are dropped at a full minute, so that all nodes agree
     assert_null(support_core_next(core, EFFECT_STORE));
-    support_core_advance(core, 60000 - core->self.wall_ms % 60000);
+    support_core_advance(core, 60000 - core->self.wall_ms % 60000 + 39999); // and kept for another 40 s
+    custom_events_tick(&core->sources);
+    assert_null(support_core_next(core, EFFECT_STORE));
+    support_core_advance(core, 1);
     custom_events_tick(&core->sources);
     const struct effect *dropped = support_core_next(core, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);

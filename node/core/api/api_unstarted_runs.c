@@ -1,0 +1,240 @@
+// api_unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
+//
+// That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
+// removed `--spread all` after a run request (job/run_version.h). The job's first replica then asks the fleet
+// for the job's runs, and writes a skip record for each such cause that has none.
+#include "node/core/api/api.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/ingest/retired_causes.h"
+#include "node/core/job/blackout_state.h"
+#include "node/core/job/job_outcomes.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/scheduler/failover_recovery.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/event_trigger.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/occurrence_id.h"
+#include "proto/record/definition.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CLIENT (UINT64_MAX / 2 + 3) // next to that of api_missed_tasks.c
+
+enum {
+    // Time after the expiry in which a last claim arrives, and a node that has just failed is declared dead
+    GRACE_MS = 20 * 1000,
+    SYNC_MS = 15 * 1000,   // time for events and requests to reach a node after its return
+    CLOSE_MS = 300 * 1000, // causes that expired longer ago, for example before a restart, are not examined
+    ROW_COUNT_MAX = 1000,
+};
+
+struct expired {
+    struct attempts_key key;
+    int64_t at_ms;     // wall time of the event or request
+    bool is_overtaken; // by an edit of the placement
+};
+
+struct expired_list {
+    struct expired *items; // owned
+    size_t count, capacity;
+};
+
+static void expired_list_deinit(struct expired_list *list)
+{
+    free(list->items);
+}
+
+static bool is_in_pass(const struct api *api, int64_t expires_ms)
+{
+    return api->unstarted.since_ms < expires_ms && expires_ms <= api->unstarted.until_ms;
+}
+
+// Returns true if any event or request has expired within the pass. Most passes end with this test.
+static bool has_expiries(const struct api *api)
+{
+    for (size_t i = 0; i < api->self->events.count; i++)
+        if (is_in_pass(api, api->self->events.items[i]->expires_ms))
+            return true;
+    for (const struct table_run_request *row = NULL; (row = table_next_run_request(&api->self->table, row));)
+        if (is_in_pass(api, row->body.not_after_ms))
+            return true;
+    return false;
+}
+
+static void collect_requests(const struct api *api, const struct job *job, struct expired_list *list)
+{
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_run_request(&api->self->table, row));) {
+        const struct run_request *request = &row->body;
+        char name[NAME_JOB_SIZE];
+        if (!is_in_pass(api, request->not_after_ms) || request->action != RUN_REQUEST_RUN ||
+            request->incarnation != job->incarnation || table_run_request_is_denied(row))
+            continue;
+        recovery_request_job(request, name);
+        if (strcmp(name, job->name) != 0)
+            continue;
+        const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
+                                      MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
+                                      run_version_is_overtaken(api->jobs, job, request)};
+        if (cause.is_overtaken || job->spec.is_per_node)
+            *APPEND(list->items, list->count, list->capacity) = cause;
+    }
+}
+
+// Leaves out throttled triggers, because each node decides for itself which of their events start a run.
+static void collect_events(const struct api *api, const struct job *job, struct expired_list *list)
+{
+    for (size_t i = 0; job->spec.is_per_node && i < api->self->events.count; i++) {
+        const struct event_set_item *event = api->self->events.items[i];
+        const int64_t at_ms = stamp_wall_ms(event->stamp);
+        if (!is_in_pass(api, event->expires_ms) || event->stamp <= job->spec.since)
+            continue;
+        for (uint16_t k = 0; k < job->trigger_count; k++) {
+            const struct definition *definition = jobs_definition(api->jobs, job);
+            const struct definition_trigger *trigger = &definition->triggers[k];
+            const struct attempts_key key = {
+                .schedule_version = job->spec.schedule_version, .trigger = k, .cause = event->id.hash};
+            if (trigger->kind == DEFINITION_EVENT && !trigger->throttle_ms && !trigger->quiet_ms &&
+                event_trigger_matches(api->self, definition, trigger, event) &&
+                !blackout_reason(job, k, at_ms))
+                *APPEND(list->items, list->count, list->capacity) = (struct expired){key, at_ms, false};
+        }
+    }
+}
+
+// Returns true if the node was offline when the pass's causes expired, or had only just returned.
+static bool was_offline(const struct api *api, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(api->fleet->gossip, id);
+    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->unstarted.since_ms, 0);
+    return !node_id_equal(id, &api->self->id) &&
+           (fleet_is_offline(api->fleet, id) ||
+            (member && member->confirmed_ms + SYNC_MS + ago_ms > api->self->now_ms));
+}
+
+// Collects the job's causes that this node must record if they have no run. Returns true if all nodes of a
+// per-node job were offline. Those nodes are not ranked then, because one that has just returned lacks the
+// causes.
+static bool collect(const struct api *api, const struct job *job, struct expired_list *list)
+{
+    AUTO_FREE struct node_id *absent = NULL;
+    size_t count = 0, capacity = 0, kept = 0;
+    struct owner_rank rank = {0};
+    if (!job || !job->row)
+        return false;
+    collect_requests(api, job, list);
+    collect_events(api, job, list);
+    for (const struct directory_node *node = NULL;
+         list->count && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));) {
+        if (!was_offline(api, &node->id)) {
+            count = 0;
+            break;
+        }
+        *APPEND(absent, count, capacity) = node->id;
+    }
+    for (size_t i = 0; i < list->count; i++)
+        if (count || list->items[i].is_overtaken)
+            list->items[kept++] = list->items[i];
+    if (kept)
+        owner_rank(api->jobs, job, absent, count, &rank);
+    list->count = rank.count && node_id_equal(&rank.nodes[0], &api->self->id) ? kept : 0;
+    return count > 0;
+}
+
+// Queries the pass's next job that has such causes, or ends the pass.
+static void query_next(struct api *api)
+{
+    struct api_unstarted *pass = &api->unstarted;
+    for (size_t at = jobs_count_up_to(api->jobs, pass->job); at < api->jobs->count; at++) {
+        CLEANUP(expired_list_deinit) struct expired_list list = {0};
+        (void)collect(api, api->jobs->items[at], &list);
+        if (!list.count)
+            continue;
+        snprintf(pass->job, sizeof pass->job, "%s", api->jobs->items[at]->name);
+        const struct control_request request = {.kind = CONTROL_RUNS, .job = pass->job, .run = ""};
+        struct answer *answer = answer_new(api->answers, CLIENT, &request);
+        peer_query_fleet(api->ingest, answer,
+                         &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
+                                                .job = answer->job,
+                                                .until_ms = api->self->wall_ms,
+                                                .limit = ROW_COUNT_MAX});
+        return;
+    }
+    pass->job[0] = '\0';
+}
+
+void api_unstarted_tick(struct api *api)
+{
+    struct api_unstarted *pass = &api->unstarted;
+    if (!api->self->is_ready || pass->job[0] || !fleet_is_settled(api->fleet) || fleet_is_out(api->fleet) ||
+        api->self->storage == EVENT_STORAGE_FAILED)
+        return;
+    pass->since_ms = MAX_OF(pass->until_ms, api->self->wall_ms - CLOSE_MS);
+    pass->until_ms = api->self->wall_ms - GRACE_MS;
+    if (has_expiries(api))
+        query_next(api);
+}
+
+// Returns true if the history has a row for the cause, or a skip record with a count that covers its time.
+static bool has_record(const struct history *history, const struct expired *cause)
+{
+    for (const struct history_item *row = history->items; row < history->items + history->count; row++)
+        if (hash_equal(&row->key.cause, &cause->key.cause) ||
+            (hash_is_zero(&row->key.cause) && row->key.schedule_version == cause->key.schedule_version &&
+             row->key.trigger == cause->key.trigger && row->key.due_ms <= cause->at_ms &&
+             cause->at_ms <= row->last_due_ms))
+            return true;
+    return false;
+}
+
+static void write_unstarted(struct api *api, struct job *job, const struct expired *cause, bool were_offline)
+{
+    const bool is_paused = job->spec.is_paused && job->suspension;
+    const struct ledger_skip skip = {.occurrence = jobs_occurrence(job, &cause->key),
+                                     .root = cause_root(api->ingest->sources, job, &cause->key),
+                                     .cause_record = cause_find_record(api->ingest->sources, &cause->key),
+                                     .triggered_ms = cause->at_ms,
+                                     .count = 1,
+                                     .status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                     .reason = is_paused      ? job->suspension->reason
+                                               : were_offline ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
+                                                              : REASON_CONST(VERSION_UNUSABLE),
+                                     .at_ms = api->self->wall_ms};
+    outcomes_add_skip(api->jobs, job, &skip);
+    subscriptions_skip(&api->answers->watch, job, &skip);
+    ledger_writer_write_skip(api->ledger, &skip);
+}
+
+bool api_unstarted_done(struct api *api, struct answer *answer)
+{
+    if (answer->client != CLIENT)
+        return false;
+    CLEANUP(expired_list_deinit) struct expired_list list = {0};
+    struct job *job = jobs_find(api->jobs, answer->job);
+    const bool were_offline = collect(api, job, &list);
+    const int64_t since_ms =
+        retired_causes_known_since_ms(api->ingest, answer->job, &answer->history, ROW_COUNT_MAX);
+    for (size_t i = 0; i < list.count; i++)
+        if (list.items[i].at_ms >= since_ms && !has_record(&answer->history, &list.items[i]))
+            write_unstarted(api, job, &list.items[i], were_offline);
+    answer_end(api->answers, answer);
+    query_next(api);
+    return true;
+}
