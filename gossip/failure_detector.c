@@ -264,10 +264,12 @@ void detector_sign_suspicion(struct gossip *gossip, const struct members_node *n
 static void accuse(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
 {
     for (size_t i = 0; i < action->suspicion_count; i++)
-        outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_DELIVER,
-                                                             .class = RUMOR_SUSPICION,
-                                                             .data = buffer_view(&action->suspicions[i]),
-                                                             .vouched_ms = GOSSIP_NOT_VOUCHED});
+        outputs_add(&gossip->outbox,
+                    &(struct gossip_output){.kind = GOSSIP_DELIVER,
+                                            .node = action->suspicions[i].from,
+                                            .class = RUMOR_SUSPICION,
+                                            .data = buffer_view(&action->suspicions[i].record),
+                                            .vouched_ms = GOSSIP_NOT_VOUCHED});
     if (node->accusing || members_find_accusation(node, &gossip->members.self))
         return;
     node->accusing = true;
@@ -318,7 +320,7 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
             detector_check(gossip, node, NULL);
     }
     for (size_t i = 0; i < action->suspicion_count; i++)
-        buffer_deinit(&action->suspicions[i]);
+        buffer_deinit(&action->suspicions[i].record);
     action->suspicion_count = 0;
 }
 

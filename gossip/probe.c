@@ -16,7 +16,7 @@ void probe_init(struct probe *probe, struct members *members, struct random *ran
 static void pending_drop(struct probe *probe, struct probe_pending *pending)
 {
     for (size_t i = 0; i < pending->suspicion_count; i++)
-        buffer_deinit(&pending->suspicions[i]);
+        buffer_deinit(&pending->suspicions[i].record);
     SORTED_REMOVE(probe->pending, probe->pending_count, (size_t)(pending - probe->pending));
 }
 
@@ -25,7 +25,7 @@ static void actions_clear(struct probe *probe)
     struct probe_action action;
     while (probe_next(probe, &action))
         for (size_t i = 0; i < action.suspicion_count; i++)
-            buffer_deinit(&action.suspicions[i]);
+            buffer_deinit(&action.suspicions[i].record);
 }
 
 void probe_deinit(struct probe *probe)
@@ -543,7 +543,7 @@ void probe_nacked(struct probe *probe, const struct node_id *from, uint32_t sequ
     if (!pending || !node_id_is_among(from, pending->helpers, pending->helper_count) || !suspicion.size ||
         pending->suspicion_count == COUNT_OF(pending->suspicions))
         return;
-    struct buffer *kept = &pending->suspicions[pending->suspicion_count++];
-    *kept = (struct buffer){0};
-    buffer_add(kept, suspicion.data, suspicion.size);
+    struct probe_suspicion *kept = &pending->suspicions[pending->suspicion_count++];
+    *kept = (struct probe_suspicion){.from = *from};
+    buffer_add(&kept->record, suspicion.data, suspicion.size);
 }

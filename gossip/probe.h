@@ -44,6 +44,11 @@ enum {
 
 enum probe_kind { PROBE_ROUND, PROBE_CHECK, PROBE_CONTACT };
 
+struct probe_suspicion {
+    struct node_id from;  // the helper that sent the record
+    struct buffer record; // owned; not verified yet
+};
+
 struct probe_pending {
     struct node_id target;
     enum probe_kind kind;
@@ -61,7 +66,7 @@ struct probe_pending {
     struct node_id helpers[PROBE_HELPER_COUNT];
     size_t helper_count;
     // Owned; signed suspicions from the members that pinged the target for us without success
-    struct buffer suspicions[PROBE_HELPER_COUNT];
+    struct probe_suspicion suspicions[PROBE_HELPER_COUNT];
     size_t suspicion_count;
 };
 
@@ -77,7 +82,7 @@ struct probe_action {
     bool is_retry;          // for PROBE_PING: this ping is a retry and must be sent as a small packet
     uint64_t sent_ms;       // for PROBE_FAILED: when the probe began
     enum probe_kind probe;  // for PROBE_FAILED: kind of the failed probe
-    struct buffer suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
+    struct probe_suspicion suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
     size_t suspicion_count;
 };
 

@@ -139,6 +139,8 @@ void fleet_loaded(struct core *core)
 
 static void deliver(struct core *core, const struct gossip_output *output)
 {
+    assert(!node_id_is_zero(
+        &output->node)); // a record without a sender would pass for a local one, and not be verified
     // The data is copied, because processing it calls into gossip and invalidates output->data.
     CLEANUP(buffer_deinit) struct buffer data = {0};
     buffer_add(&data, output->data.data, output->data.size);

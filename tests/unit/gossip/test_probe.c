@@ -348,8 +348,8 @@ static void helper_suspicions_are_used_only_on_failure(void **state)
         if (!answered) {
             assert_int_equal(action.suspicion_count, PROBE_HELPER_COUNT);
             for (size_t i = 0; i < action.suspicion_count; i++) {
-                assert_true(bytes_equal(buffer_view(&action.suspicions[i]), bytes_of_text("signed")));
-                buffer_deinit(&action.suspicions[i]);
+                assert_true(bytes_equal(buffer_view(&action.suspicions[i].record), bytes_of_text("signed")));
+                buffer_deinit(&action.suspicions[i].record);
             }
         }
         world_free(world);

@@ -318,6 +318,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
         add_record(fleet, i, &record);
         break;
     case GOSSIP_DELIVER:
+        assert(!node_id_is_zero(&output->node)); // only records with a sender are verified
         record.from = output->node;
         record.vouched_ms = output->vouched_ms;
         if (output->class < RUMOR_APP) {
