@@ -255,12 +255,12 @@ static bool ends_failed(const struct crossing_history *history)
 }
 
 // Adds or removes `--spread all` after a failure, and restarts every node. `status` must still name the job.
-// Manual runs and changed files are left out, because they may start again under the new placement.
+// Changed files are left out, because they may start again under the new placement.
 static void check_placement_edit(struct crossing_world *world)
 {
     const struct crossing_history *history = &world->history;
     struct sim_job *job = &world->definitions[0].job;
-    if (world->sim->failure[0] || history->jobs[0].trigger > ON_EVENT || !ends_failed(history))
+    if (world->sim->failure[0] || history->jobs[0].trigger > ON_REQUEST || !ends_failed(history))
         return;
     job->spread = job->spread == DEFINITION_SPREAD_ALL ? 0 : DEFINITION_SPREAD_ALL;
     job->parts = (struct spread){0};
