@@ -246,6 +246,8 @@
         "{path} is setuid or setgid, which has no effect without --privileges gain") \
     ROW(LEFTOVER_KILLED, OTHER, \
         "killed {process}, which the command left running; --background keep lets it continue") \
+    ROW(OUTPUT_INCOMPLETE, OTHER, \
+        "the output may be incomplete: the process that forwards it was stuck or killed") \
     ROW(MEMORY_LIMIT, MEMORY_LIMIT, "killed: memory limit {limit}") \
     ROW(MEMORY_RLIMIT, OTHER, "the memory limit was {limit} per process") \
     ROW(PROCESS_LIMIT, OTHER, "process limit {limit:number} was reached") \

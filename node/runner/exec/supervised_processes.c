@@ -4,11 +4,13 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/os/file.h"
 #include "node/runner/exec/background_processes.h"
+#include "node/runner/exec/output_forwarder.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
@@ -53,7 +55,76 @@ bool processes_close_flushed(struct processes_run *run)
 
 bool processes_has_result(const struct processes_run *run)
 {
-    return run->state == PROCESSES_ENDED && !run->filter;
+    return run->state == PROCESSES_ENDED && !run->filter && !run->forwarder;
+}
+
+void processes_end_output(struct processes_run *run)
+{
+    if (run->forwarder)
+        output_forwarder_end(run->forwarder);
+    else if (run->filter)
+        output_filter_end(run->filter);
+}
+
+// Lets the forwarder finish without waiting for it.
+static void release_forwarder(struct processes_run *run)
+{
+    output_forwarder_end(run->forwarder);
+    run->forwarder = 0;
+}
+
+static void explain_forwarder_failure(struct processes_run *run)
+{
+    struct reason reason = {0};
+    if (!run->has_forwarder_failed)
+        return;
+    run->has_forwarder_failed = false;
+    reason_append(&reason, run->frame.reason);
+    reason_append(&reason, REASON_CONST(OUTPUT_INCOMPLETE));
+    reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
+}
+
+struct processes_run *processes_find_forwarder(const struct processes *processes, pid_t pid)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        if (processes->items[i]->forwarder == pid)
+            return processes->items[i];
+    return NULL;
+}
+
+void processes_forwarder_ended(struct processes_run *run, bool has_failed)
+{
+    run->forwarder = 0;
+    run->has_forwarder_failed = has_failed;
+    if (run->state != PROCESSES_ENDED)
+        return;
+    explain_forwarder_failure(run);
+    processes_end_output(run);
+    (void)processes_close_flushed(run);
+}
+
+bool processes_give_up_forwarder(struct processes_run *run, uint64_t interval_ms)
+{
+    if (run->state != PROCESSES_ENDED || !run->forwarder)
+        return false;
+    const struct output_filter *filter = run->filter;
+    const bool waits_for_reader =
+        output_forwarder_is_sink_full(filter ? filter->streams[0].source : run->output) ||
+        output_forwarder_is_sink_full(filter ? filter->streams[1].source : run->errors);
+    run->forwarder_idle_ms = waits_for_reader ? 0 : run->forwarder_idle_ms + interval_ms;
+    if (run->forwarder_idle_ms < OUTPUT_FORWARDER_STUCK_MS)
+        return false;
+    kill(run->forwarder, SIGKILL);
+    processes_forwarder_ended(run, true);
+    return true;
+}
+
+bool processes_is_busy(const struct processes *processes)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        if (processes->items[i]->forwarder)
+            return true;
+    return processes->live_count > 0;
 }
 
 static void close_values_file(struct processes_run *run)
@@ -65,6 +136,7 @@ static void close_values_file(struct processes_run *run)
 
 static void run_free(struct processes_run *run)
 {
+    release_forwarder(run);
     close_filter(run);
     close_pipes(run);
     close_values_file(run);
@@ -275,6 +347,13 @@ static size_t mask(const struct processes_run *run, void *text, size_t size)
     return run->filter ? masker_apply(run->filter->masker, text, size) : size;
 }
 
+// Avoids lseek, which would wait for the lock on the file position that the command shares with us.
+static int64_t size_of(int file)
+{
+    struct stat status;
+    return fstat(file, &status) == 0 ? (int64_t)status.st_size : -1;
+}
+
 // Moves what the command wrote to $KATYDID_OUTPUT into its result. Invalid content is left out, and fails a
 // run that would otherwise have succeeded.
 static void collect_values(struct processes_run *run)
@@ -291,8 +370,7 @@ static void collect_values(struct processes_run *run)
     } else if (run->frame.status == LEDGER_OK) {
         const struct reason reason =
             size > LIMIT_VALUES_SIZE_MAX
-                ? reason_make(REASON_VALUES_TOO_LARGE, (int64_t)lseek(run->values_file, 0, SEEK_END),
-                              LIMIT_VALUES_SIZE_MAX)
+                ? reason_make(REASON_VALUES_TOO_LARGE, size_of(run->values_file), LIMIT_VALUES_SIZE_MAX)
                 : reason_make(REASON_VALUES_MALFORMED, line);
         run->frame.status = LEDGER_FAILED;
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
@@ -344,6 +422,7 @@ void processes_end(struct processes *processes, struct processes_run *run, const
     collect_values(run);
     run_limits_report(&run->limits, &processes->shared, &run->frame);
     explain_restrictions(run, end);
+    explain_forwarder_failure(run);
     if (processes_keeps_background(run))
         run_limits_release(&run->limits, &processes->shared);
     run_limits_deinit(&run->limits, &processes->shared);
@@ -358,6 +437,7 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
                            const struct spawn_pool_result *done, int64_t wall_ms)
 {
     run->starting = NULL;
+    release_forwarder(run);
     close_filter(run);
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;

@@ -19,7 +19,8 @@
 // timestamps are wall times.
 //
 // For a run with secrets, those pipes carry the output of a filter (output_filter.h), and the result is not
-// reported until the filter has passed on everything that the command wrote.
+// reported until the filter has passed on everything that the command wrote. The same holds for the
+// forwarder (output_forwarder.h) of a run of another user, which comes before the filter.
 #ifndef NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 #define NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 
@@ -76,6 +77,9 @@ struct processes_run {
     int output, errors;
     // Owned; masks the run's secrets, until the run has ended and its output is flushed. Otherwise NULL.
     struct output_filter *filter;
+    pid_t forwarder;            // the run's output forwarder until it has exited or is given up, otherwise 0
+    bool has_forwarder_failed;  // it was killed or given up, which the result does not say yet
+    uint64_t forwarder_idle_ms; // how long the ended run has waited for it while its sinks had space
     int values_file;      // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
     struct buffer values; // owned; what `frame.data` points to
     struct parent_death parent_death; // owned; closed once the run has ended
@@ -132,6 +136,15 @@ bool processes_mask(struct processes *processes, struct processes_run *run, cons
                     size_t count) WARN_UNUSED;
 // Closes the filter of an ended run if its output is flushed. Returns true if it did.
 bool processes_close_flushed(struct processes_run *run);
+// Returns the run whose forwarder is `pid`, or NULL.
+struct processes_run *processes_find_forwarder(const struct processes *processes, pid_t pid);
+// Records that the run's forwarder has exited or was given up. The run may have its result afterwards.
+void processes_forwarder_ended(struct processes_run *run, bool has_failed);
+// Kills the forwarder of an ended run once it has been stuck for OUTPUT_FORWARDER_STUCK_MS, and returns true.
+// Call every `interval_ms`. Counting calls excuses the time for which the whole machine stood still.
+bool processes_give_up_forwarder(struct processes_run *run, uint64_t interval_ms);
+// Returns true if a run has not ended, or its forwarder has not finished.
+bool processes_is_busy(const struct processes *processes);
 // Returns true if the run has ended and all of its output is available to the network process.
 bool processes_has_result(const struct processes_run *run);
 // Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.
@@ -160,7 +173,7 @@ void processes_not_started(struct processes *processes, struct processes_run *ru
                            const struct spawn_pool_result *done, int64_t wall_ms);
 
 // Wait status and resource usage of a reaped command. processes_end moves the run to ENDED and fills in its
-// frame. If the run has a filter, call output_filter_end first.
+// frame. Call processes_end_output first.
 struct processes_end {
     int status;
     struct rusage usage;
@@ -169,6 +182,8 @@ struct processes_end {
     char
         leftover[DESCENDANTS_NAME_SIZE]; // name of a process that the command left behind to be killed, or ""
 };
+// Tells the run's forwarder, or else its filter, that the command has exited.
+void processes_end_output(struct processes_run *run);
 void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end);
 // Adds the resource usage of a reaped orphan process to its run.
 void processes_add_usage(struct processes_run *run, const struct rusage *usage);

@@ -259,7 +259,7 @@ static void stop_network_process(struct runner *runner, uint64_t now_ms)
 {
     if (!runner->linger_until_ms)
         return;
-    if (runner->processes.live_count)
+    if (processes_is_busy(&runner->processes))
         runner->linger_until_ms = MIN_OF(now_ms + 2 * RUNNER_BEAT_MS, runner->stop_at_ms - CHILD_STOP_MS);
     else
         runner->linger_until_ms = MIN_OF(runner->linger_until_ms, now_ms + RUNNER_LINGER_MS);

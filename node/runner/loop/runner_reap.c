@@ -7,6 +7,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
+#include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/process_descendants.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
@@ -21,7 +22,8 @@ static bool is_tracked(const void *context, pid_t pid)
     const struct runner *runner = context;
     return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
            watchers_has(&runner->watchers, pid) || condition_commands_has(&runner->conditions, pid) ||
-           processes_find_pid(&runner->processes, pid) || spawn_pool_has(runner->spawn_pool, pid);
+           processes_find_pid(&runner->processes, pid) || spawn_pool_has(runner->spawn_pool, pid) ||
+           output_forwarder_shares_session(pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
@@ -52,14 +54,24 @@ static void reap_run(struct runner *runner, struct processes_run *run)
     }
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
-    if (run->filter)
-        output_filter_end(run->filter);
+    processes_end_output(run);
     if (!processes_close_silent(run))
         // Report the start first, because that message carries the output pipes, which the network process
         // needs before the result.
         runner_report_started(runner, run);
     processes_end(&runner->processes, run, &end);
     start_ended(runner, run);
+}
+
+static bool reap_forwarder(struct runner *runner, pid_t pid)
+{
+    struct processes_run *run = processes_find_forwarder(&runner->processes, pid);
+    int status = 0;
+    if (!run || waitpid(pid, &status, 0) != pid)
+        return false;
+    processes_forwarder_ended(run, status != 0);
+    runner_report_result(runner, run);
+    return true;
 }
 
 static void reap_one(struct runner *runner, pid_t pid)
@@ -71,7 +83,7 @@ static void reap_one(struct runner *runner, pid_t pid)
         reap_run(runner, run);
         return;
     }
-    if (condition_commands_reap(&runner->conditions, pid))
+    if (condition_commands_reap(&runner->conditions, pid) || reap_forwarder(runner, pid))
         return;
     if (pid == runner->child.pid)
         // The network process has exited. Read its last frames, so that results it acknowledged are not sent

@@ -125,7 +125,8 @@ void runner_resend_results(struct runner *runner, uint64_t now_ms)
 {
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        if (run->state == PROCESSES_ENDED && now_ms >= run->reported_ms + PROCESSES_RESEND_MS)
+        if (processes_give_up_forwarder(run, RUNNER_BEAT_MS) ||
+            (run->state == PROCESSES_ENDED && now_ms >= run->reported_ms + PROCESSES_RESEND_MS))
             runner_report_result(runner, run);
     }
 }

@@ -9,6 +9,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
@@ -143,13 +144,16 @@ static bool open_values_file(struct processes_run *run)
     return file >= 0;
 }
 
-// Opens the run's output pipes, behind a filter if it has secrets. Returns false and sets errno on failure.
+// Opens the run's output pipes, behind a forwarder if its user needs one and a filter if it has secrets.
+// Returns false and sets errno on failure.
 static bool open_output(struct runner *runner, const struct check *check, struct processes_run *run,
                         struct spawn_pipes *ret_pipes)
 {
     const struct opened_secrets *secrets = &check->secrets;
     struct bytes values[COUNT_OF(secrets->items)] = {0};
-    if (!spawn_open_pipes(ret_pipes))
+    const struct output_forwarder_options options = {.user = check->user.user,
+                                                     .keeps_background = run->keeps_background};
+    if (!output_forwarder_open_pipes(&options, ret_pipes, &run->forwarder))
         return false;
     run->output = ret_pipes->output[0];
     run->errors = ret_pipes->errors[0];
@@ -161,6 +165,7 @@ static bool open_output(struct runner *runner, const struct check *check, struct
     spawn_close_writers(ret_pipes);
     file_close_fd(&run->output);
     file_close_fd(&run->errors);
+    run->forwarder = 0; // it exits, because its sinks have no reader
     errno = error;
     return false;
 }

@@ -101,6 +101,7 @@ static const struct rule RULES[] = {
     {__NR_bpf, KILL, ALWAYS, 0, 0},
     {__NR_perf_event_open, KILL, ALWAYS, 0, 0},
     {__NR_userfaultfd, KILL, ALWAYS, 0, 0},
+    {__NR_splice, KILL, ALWAYS, 0, 0},
     {__NR_add_key, KILL, ALWAYS, 0, 0},
     {__NR_request_key, KILL, ALWAYS, 0, 0},
     {__NR_keyctl, KILL, ALWAYS, 0, 0},

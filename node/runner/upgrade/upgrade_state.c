@@ -103,6 +103,8 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_BYTES(wire, run->authority.definer.b);
     WIRE_BYTES(wire, run->authority.requester.b);
     WIRE_BYTES(wire, run->authority.command.b);
+    WIRE_NUMBER(wire, run->forwarder, 4);
+    wire_bool(wire, &run->has_forwarder_failed);
 }
 
 // ---- writing ----

@@ -14,6 +14,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/watch/watch_report_format.h"
 #include "proto/base/sorted_array.h"
@@ -384,7 +385,10 @@ static void start_watcher(struct watchers *watchers, struct watchers_item *item,
                                           .directory = "/",
                                           .standard_input = buffer_view(&known)};
     struct spawn_pipes pipes;
-    if (!spawn_open_pipes(&pipes)) {
+    const struct output_forwarder_options options = {.user = user->user,
+                                                     .message_size = sizeof(struct watch_report)};
+    pid_t forwarder; // exits when we close the pipe, and is reaped like any unknown child
+    if (!output_forwarder_open_pipes(&options, &pipes, &forwarder)) {
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed, now_ms);
         return;
     }

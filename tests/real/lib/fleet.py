@@ -34,6 +34,8 @@ USER = ["--user", "root"] if os.geteuid() == 0 else []
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
 CLEANUP = "katydid-cleanup"  # cleanup process of an agent that has frozen or limited a run
 DRAIN = "katydid-drain"  # process that reads the output of a run's background processes
+FORWARDER = "katydid-output"  # process that copies the output of another user's run or watcher
+HELPERS = (CLEANUP, DRAIN, FORWARDER)
 
 
 def count(small, full):
@@ -197,7 +199,7 @@ class Node:
         """Returns the pid of the network process, or None while it is being restarted."""
         own = os.path.realpath(BINARY)
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (CLEANUP, DRAIN):
+            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in HELPERS:
                 return pid
         return None
 

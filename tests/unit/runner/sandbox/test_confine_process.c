@@ -163,6 +163,11 @@ static int try_use_io_uring(struct world *world)
     return outcome(syscall(SYS_io_uring_enter, world->directory, 1, 0, 0, NULL, 0));
 }
 
+static int try_splice(struct world *world)
+{
+    return outcome(syscall(SYS_splice, world->directory, NULL, -1, NULL, 0, 0));
+}
+
 static int try_unshare(struct world *world)
 {
     (void)world;
@@ -197,6 +202,7 @@ static void dangerous_syscalls_kill_the_process(void **state)
     assert_killed(world, try_socketpair);
     assert_killed(world, try_packet_socket);
     assert_killed(world, try_use_io_uring);
+    assert_killed(world, try_splice);
     assert_killed(world, try_unshare);
 }
 

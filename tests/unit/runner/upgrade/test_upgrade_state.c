@@ -95,8 +95,9 @@ static struct buffer form_1(void)
     return bytes;
 }
 
-// Size of the fields that the run's section has gained since FORM_1: `values_file` and `authority`
-enum { ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) };
+// Size of the fields that the run's section has gained since FORM_1: `values_file`, `authority`, the
+// forwarder
+enum { ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) + 4 + 1 };
 
 // Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
 // after every section.
