@@ -153,7 +153,7 @@ class Machines(fleet_case.FleetCase):
         self.assertIn("two nodes are called two", one.run("expel", "two", "--purge", status=fleet.FAILED).stderr)
         # Treat the node as stolen.
         answer = one.ask("expel", "two")
-        self.assertEqual(answer, {"expelled": "two", "jobs": [{"job": "pinned", "owner": None}]})
+        self.assertEqual(answer, {"expelled": "two", "jobs": [{"job": "pinned", "owner": None}], "rotate": []})
         fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "the problem is reported")
         self.assertEqual(self.states(one), {"one": "alive"})
         two.stop()

@@ -140,7 +140,7 @@ class OneFleet(Page):
     def check_nodes(self):
         tab = self.tab
         tab.go("#/nodes")
-        tab.wait("tr", r"^nas this node . ?alive \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free "
+        tab.wait("tr", r"^nas this node . ?alive peer \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free "
                        r"direct [\d.]+ role=storage")
         self.assert_fits_a_phone()
         tab.go("#/nodes?search=sensor")

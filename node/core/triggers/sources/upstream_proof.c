@@ -94,6 +94,7 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
     // Position 0 is sent last, because the runner may judge the start as soon as it has that one.
     for (size_t i = is_found ? found.count + has_repeated : 0; i-- > 0;) {
         const struct completions_item *item = i < found.count ? view.items[found.chosen[i]] : repeated;
+        assert(item);
         prove_signer(sources, item);
         const struct ledger_occurrence downstream = jobs_occurrence(job, key);
         const struct frame frame = {.kind = FRAME_PROOF,
