@@ -88,10 +88,11 @@ bool client_open_quietly(const char *directory, struct client *ret_client)
 
 void client_close(struct client *client)
 {
-    if (client->is_own_only)
+    static bool has_noticed; // a command may open several connections
+    if (client->is_own_only && !has_noticed)
         print_notice("this node is a worker and knows only its own runs; for the rest, use a peer from "
                      "`katydid members`");
-    client->is_own_only = false;
+    has_noticed |= client->is_own_only;
     if (client->directory && client->socket >= 0)
         close(client->socket);
     free(client->directory);

@@ -182,6 +182,9 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer_finish(api->answers, answer, 0);
     } else if (run) {
         read_output(api, answer, run);
+    } else if (answer->is_own_only) {
+        answer_close(api->answers, answer, 4,
+                     "this node is a worker and has no such run; ask a peer from `katydid members`");
     } else if (answer->history_end.deleted_ms && (answer->run_prefix[0] || !answer->history.count)) {
         answer_close(api->answers, answer, 4, "%s; %s",
                      answer->run_prefix[0] ? "no stored run has an id with that prefix" : "no run is stored",

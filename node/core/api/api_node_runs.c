@@ -2,7 +2,8 @@
 //
 // Such a run has no owner that lists its tasks. It consists of the nodes that wrote a record for it, and of
 // those that the job selected when the run began and that still have the labels. That also holds for a run
-// from before an edit of the triggers or the selector, as long as the replaced version is known.
+// from before an edit of the triggers or the selector, as long as the replaced version is known. A worker
+// gets no records of other nodes' tasks, and so expects only its own.
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
@@ -103,6 +104,7 @@ int64_t api_run_deadline_ms(const struct api *api, const struct history_item *ru
 struct grouping {
     const struct api *api;
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
+    bool is_own_only;    // the history lacks the tasks of other nodes
 };
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
@@ -136,6 +138,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
+            (!grouping->is_own_only || node_id_equal(&node->id, &api->self->id)) &&
             !(may_be_local && local_cause_find_origin(api->jobs, trigger, &node->id)) &&
             fleet_state_of(api->fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(api->fleet, node) &&
             directory_node_joined_ms(node) <= firing.at_ms &&
@@ -171,7 +174,8 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 {
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {api,
-                                      answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms};
+                                      answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
+                                      !wanted && fleet_is_worker(api->fleet, &api->self->id)};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
@@ -179,6 +183,8 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 uint32_t api_count_offline(const struct api *api, const struct job *job)
 {
     uint32_t count = 0;
+    if (fleet_is_worker(api->fleet, &api->self->id))
+        return 0;
     for (const struct directory_node *node = NULL;
          job->row && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));)
         count += fleet_is_offline(api->fleet, &node->id);

@@ -257,7 +257,11 @@ void answer_finish_logs(struct answers *answers, struct answer *answer)
         return;
     }
     unsigned long long missing_bytes = output->missing_bytes;
-    if (!output->next_index)
+    if (!output->next_index && answer->is_own_only)
+        snprintf(
+            text, sizeof text,
+            "this node is a worker and does not store the run's output; ask a peer from `katydid members`");
+    else if (!output->next_index)
         snprintf(text, sizeof text,
                  "the run's %llu bytes of output were deleted to free space for newer output", missing_bytes);
     else if (missing_bytes)
