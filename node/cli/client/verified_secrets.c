@@ -75,6 +75,14 @@ struct secret_name secrets_name(const char *namespace_name, const char *name)
     return shown;
 }
 
+bool secrets_can_sync(const struct session *session, struct table_job *entry)
+{
+    const struct node_id signer = table_record_signer(entry->active);
+    const struct authority_log_operator *user = session->signer.operator_;
+    return table_job_is_runnable(entry) && secret_find_recipient(table_job_secret(entry), &signer) &&
+           (!user || node_id_equal(&user->id, &signer));
+}
+
 static bool could_define(const struct authority_log_operator *operator_, const char *namespace_name)
 {
     for (size_t i = 0; operator_ && i < operator_->grant_count; i++)

@@ -28,6 +28,9 @@ const struct directory_node *secrets_next_node(const struct session *session,
                                                const struct verified_secrets *secrets,
                                                const struct directory_node *last);
 struct secret_name secrets_name(const char *namespace_name, const char *name);
+// Returns true if `secret sync` can work: the signer is authorized and can decrypt the value, which the
+// signer of an adopted secret cannot. If the session has a key, that key must be the signer.
+bool secrets_can_sync(const struct session *session, struct table_job *entry);
 // Returns a new JSON array with the names of the secrets whose value a node or an operator may know: those
 // sealed to it, and those of the namespaces in which the operator was ever allowed to define jobs.
 json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struct authority_log *log,

@@ -24,11 +24,13 @@ static bool check_secret(const struct session *session, const struct verified_se
         needs_selection |= !secret_selects(&secret->selection, node);
     }
     AUTO_FREE char *nodes = secrets_join(lacking);
+    const bool can_sync =
+        secrets_can_sync(session, table_find_secret(&secrets->table, job->namespace_name, secret_name));
     if (nodes[0])
         print_notice("%s: cannot run on %s, which secret %s is not sealed to; to change that, run `katydid "
-                     "secret sync %s`%s",
-                     job_name.text, nodes, name.text, name.text,
-                     needs_selection ? " with --node or --where" : "");
+                     "secret %s %s`%s",
+                     job_name.text, nodes, name.text, can_sync ? "sync" : "set", name.text,
+                     needs_selection || !can_sync ? " with --node or --where" : "");
     return nodes[0] != 0;
 }
 

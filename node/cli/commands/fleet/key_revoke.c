@@ -297,7 +297,8 @@ static void print_revoked(const struct command_line *line, const struct revoking
             "node receiving the revocation; background processes and changed files remain",
             revoking->adopts ? ", and that you did not adopt," : "");
     print_names("secrets", revoking->secrets,
-                revoking->adopts ? ": now signed by you, with the same values"
+                revoking->adopts ? ": now signed by you, with the same values; they cannot be synced, so add "
+                                   "nodes with `katydid secret set NAME`"
                                  : ": set by this key, so runs that use them are denied");
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");

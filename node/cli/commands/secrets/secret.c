@@ -86,14 +86,15 @@ static void add_row(struct grid *grid, const json_t *item, int64_t changed_ms)
     grid_add(grid, jobs[0] ? jobs : "-");
 }
 
-static void notice_problems(const json_t *item)
+static void notice_problems(const json_t *item, bool can_sync)
 {
     const char *name = text_of(item, "name"), *problem = text_of(item, "problem");
     AUTO_FREE char *missing = secrets_join(json_object_get(item, "missing"));
     if (problem)
         print_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
     else if (missing[0])
-        print_notice("%s is not sealed to %s yet; run `katydid secret sync %s`", name, missing, name);
+        print_notice("%s is not sealed to %s yet; run `katydid secret %s %s`%s", name, missing,
+                     can_sync ? "sync" : "set", name, can_sync ? "" : " with --node, --where or --all");
 }
 
 static int list(struct secret_command *command)
@@ -119,8 +120,10 @@ static int list(struct secret_command *command)
         grid_print(&grid, stdout);
     else
         print_line("no secrets; add one with `katydid secret set NAME`");
-    for (size_t i = 0; i < json_array_size(items); i++)
-        notice_problems(json_array_get(items, i));
+    size_t index = 0;
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));)
+        if (entry->active)
+            notice_problems(json_array_get(items, index++), secrets_can_sync(&command->session, entry));
     return COMMAND_DONE;
 }
 
