@@ -198,8 +198,9 @@ void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts
                                                       still_fails ? " in a row since" : ", last at", at.text);
     const struct report_finding finding = {
         .kind = "failed", .needs_action = still_fails, .job = facts->job, .quote = line.text};
-    report_add(&doctor->report, &finding, "%s failed %s,%s: %s%s", facts->name, when.text,
-               describe_where(facts, &failures).text, describe_how(doctor, row).text,
+    const struct print_text where = describe_where(facts, &failures);
+    report_add(&doctor->report, &finding, "%s failed %s%s%s: %s%s", facts->name, when.text,
+               where.text[0] ? "," : "", where.text, describe_how(doctor, row).text,
                still_fails                       ? describe_change(doctor, facts, &failures).text
                : facts->last_status == LEDGER_OK ? "; it has since recovered"
                                                  : "");

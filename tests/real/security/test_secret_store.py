@@ -104,6 +104,12 @@ class OneNode(Secrets):
         self.set("TOKEN", "again")
         self.assert_reads(self.nas, "TOKEN", "again")
 
+    def test_doctor_reports_a_run_whose_shards_were_denied(self):
+        self.add("job", "--shards", "2")
+        self.nas.run("run", "job", "--wait", status=fleet.FAILED)
+        report = " ".join(self.nas.run("doctor", status=fleet.FAILED).stdout.split())
+        self.assertRegex(report, r"job failed at [^,]*: 2 of 2 shards failed")
+
     def test_prompt_does_not_echo(self):
         pid, terminal = pty.fork()
         if pid == 0:
@@ -140,7 +146,7 @@ class OneNode(Secrets):
         self.assertEqual((revoked["secrets"], revoked["rotate"]), (["lab/TOKEN"], ["lab/MINE", "lab/TOKEN"]))
         self.wait_for_finding("the key that set secret lab/TOKEN is no longer authorized")
         self.assert_denied(self.nas, "lab/job", "secret_signer_denied")
-        self.nas.run("key", "revoke", "bob", "--adopt")
+        self.assertIn("cannot be synced", self.nas.run("key", "revoke", "bob", "--adopt").stdout)
         self.assert_reads(self.nas, "lab/job", "of bob")
         self.assertIn("choose them yourself", self.set("lab/TOKEN", "new", status=fleet.FAILED).stderr)
 
@@ -193,6 +199,17 @@ class SeveralNodes(Secrets):
         self.assert_reads(pi, "anywhere", "rotated")
         self.assertEqual(self.nas.ask("expel", "pi")["rotate"], ["TOKEN"])
 
+    def test_adopted_secret_is_set_again_for_a_new_node(self):
+        self.set("lab/TOKEN", "value", "--operator", self.nas.operator("bob", "--namespace", "lab"))
+        self.nas.run("key", "revoke", "bob", "--adopt")
+        self.fleet.join("pi", self.nas, start=False)
+        for answer in (self.nas.run("secret", "list"), self.add("lab/job"),
+                       self.nas.run("secret", "sync", "--yes", status=fleet.FAILED)):
+            self.assertIn("`katydid secret set lab/TOKEN`", answer.stderr)
+            self.assertNotRegex(answer.stderr, "secret sync|use that key")
+        self.set("lab/TOKEN", "value", "--all")
+        self.assertEqual(self.nas.ask("secret", "sync")["items"], [])
+
     def test_replace_a_node(self):
         old = self.join("pi")
         self.set("TOKEN", "value", "--node", "pi")
@@ -215,7 +232,8 @@ class SeveralNodes(Secrets):
 
         bob = self.nas.operator("bob", "--namespace", "lab", "--label", "site=lab", "--action", "invite")
         self.fleet.join("kiosk", self.nas, "--worker", "--label", "site=shop", start=False)
-        self.fleet.join("bench", self.nas, "--operator", bob, "--label", "site=lab", start=False)
+        self.fleet.join("bench", self.nas, "--operator", bob, start=False)
+        self.assertEqual(sealed_to("LAB", "--where", "site=lab", "--yes"), ["bench"])  # it has the labels of the key
         self.assertEqual(sealed_to("A"), ["nas"])
         self.assertEqual(sealed_to("B", "--workers"), ["kiosk", "nas"])
         self.assertEqual(sealed_to("C", "--node", "kiosk"), ["kiosk"])

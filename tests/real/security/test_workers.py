@@ -55,6 +55,33 @@ class Workers(fleet_case.FleetCase):
         peer.stop()
         fleet.wait_until(lambda: "no peer is online" in " ".join(kiosk.status()["problems"]), 60, "the worker misses its peer")
 
+    def test_worker_reports_only_what_it_knows(self):
+        peer = self.fleet.first_node("peer1")
+        w1, w2 = (self.fleet.join(name, peer, "--worker", "--label", "site=field") for name in ("w1", "w2"))
+        fleet.wait_until(lambda: len(self.roles(peer)) == 3, 60, "the peer sees both workers")
+        peer.add("private", "--every", "30d", "--", "echo", "for peers only")
+        peer.add("build", "--every", "30d", "--", "echo", "built")
+        peer.add("deploy", "--depends-on", "build", "--node", "w1", "--", "true")
+        peer.run(*documented("add disk"))
+        for node in (w1, w2):
+            fleet.wait_until(lambda: len(node.ask("jobs")) == 4, 60, "the worker knows the jobs")
+        for job in ("private", "build", "disk"):
+            peer.run("run", job, "--wait")
+
+        self.assertIn("w2", peer.run("runs", "disk").stdout)
+        self.assertEqual({row["outcome"] for row in w1.runs("disk")}, {"ok"})
+        self.assertNotIn("w2", w1.run("runs", "disk").stdout)
+        self.assertEqual(w1.run("status", status=None).stderr.count("this node is a worker"), 1)
+
+        self.assertIn("ask a peer", w1.run("logs", "private", status=fleet.NOT_FOUND).stderr)
+        fleet.wait_until(lambda: w1.ended("deploy", "ok"), 60, "the worker has the upstream result")
+        self.assertIn("ask a peer", w1.run("logs", "build", status=None).stderr)
+
+        for nodes in (("--node", "w1"), ("--where", "site=field")):
+            refused = peer.run("notify", "add", "onw", "exec:/bin/true", *nodes, status=fleet.FAILED)
+            self.assertIn("workers send no alerts", refused.stderr)
+        peer.run("notify", "add", "onp", "exec:/bin/true", "--node", "peer1", "--no-test")
+
 
 if __name__ == "__main__":
     fleet_case.main()

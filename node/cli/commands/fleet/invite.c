@@ -206,6 +206,10 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     inviting->invite.inviter = inviting->session.trust.node;
     RETURN_IF_ERROR(load_key(inviting));
     RETURN_IF_ERROR(plan_replacement(line, inviting));
+    if (!inviting->invite.labels.count) // a restricted key gives its nodes its own labels
+        inviting->invite.labels =
+            permission_find_scope(&inviting->session.trust.log, &inviting->session.signer.operator_->id)
+                ->labels;
     RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
     RETURN_IF_ERROR(load_addresses(inviting));
     RETURN_IF_ERROR(check_reachable(&inviting->session.client));

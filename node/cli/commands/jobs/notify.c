@@ -3,9 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/directory_node.h"
 #include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/notify/alert_delivery.h"
@@ -245,6 +247,27 @@ static int test(const struct command_line *line)
     return send_test(line, &session);
 }
 
+// Fails if the channel's --node or --where matches only workers.
+static int check_senders(struct session *session, const struct definition *definition)
+{
+    const struct directory_node *worker = NULL;
+    if (!definition_chooses_nodes(definition))
+        return COMMAND_DONE;
+    if (!directory_next(&session->directory, NULL))
+        RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (node->is_revoked || !definition_selects(definition, node->name, &node->labels, false))
+            continue;
+        if (!node->is_worker)
+            return COMMAND_DONE;
+        worker = node;
+    }
+    return worker ? print_failure(
+                        "%s is a worker, and workers send no alerts; choose a peer from `katydid members`",
+                        worker->name)
+                  : COMMAND_DONE;
+}
+
 // Creates or updates an alert channel. An update keeps the channel's record of which alerts it has already
 // sent.
 static int put_channel(struct session *session, struct job_schema_job *job)
@@ -296,6 +319,7 @@ static int add(const struct command_line *line)
     bool is_json = command_line_has(line, "json");
     RETURN_IF_ERROR(channel_read(line, &arena, &job));
     RETURN_IF_ERROR(open_channel(line, &session));
+    RETURN_IF_ERROR(check_senders(&session, &job.definition));
     RETURN_IF_ERROR(put_channel(&session, &job));
     if (!is_json)
         print_added(&job.definition);
