@@ -251,7 +251,9 @@ static int open_value(const struct session *session, const struct table_job *ent
     if (table_job_is_runnable(entry) && node_id_equal(&author, &signer->operator_->id) &&
         secret_open(present, &session->trust.log.fleet, &signer->operator_->id, &key, &draft->value))
         return COMMAND_DONE;
-    if (!table_job_is_runnable(entry) || !secret_find_recipient(present, &author))
+    const bool is_adopted =
+        node_id_equal(&author, &signer->operator_->id) && !secret_find_recipient(present, &author);
+    if (is_adopted || !table_job_is_runnable(entry))
         return print_failure(
             "secret %s cannot be synced, because the key that set it is no longer authorized; "
             "enter the value again with `katydid secret set %s` and --node, --where or --all",
