@@ -167,7 +167,9 @@ bool paths_enqueue(struct net *net, const struct node_id *node, enum message_typ
     }
     if (!is_recent(net, path->tried_ms, PATHS_PAUSE_MS))
         path->unreachable_ms = path->relay_cursor = 0;
-    if (!is_direct && !path->unreachable_ms)
+    if (fleet_is_offline(net->fleet, node))
+        path->unreachable_ms = 0; // or a node would count as unreachable from the moment it returns
+    else if (!is_direct && !path->unreachable_ms)
         path->unreachable_ms = net->self->now_ms;
     if (!path->count || (!is_direct && !may_use_relay(path))) {
         path->round = ROUND_DIAL;
