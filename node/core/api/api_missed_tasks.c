@@ -6,10 +6,8 @@
 // From then on the task counts for the job's health like any other.
 #include "node/core/api/api.h"
 
-#include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/job_table.h"
-#include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/effect.h"
@@ -23,6 +21,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
@@ -152,10 +151,9 @@ static void write_missed(struct api *api, struct job *job, const struct history_
 // and lacks a task that this node owed.
 static bool lacks_own_task(const struct api *api, const struct job *job, const struct history_item *run)
 {
-    const struct directory_node *self = directory_find(&api->self->directory, &api->self->id);
     return node_id_is_zero(&run->key.target) && reason_code(run->reason) == REASON_EXPIRED_WHILE_OFFLINE &&
-           !FIND_BY(run + 1, run->task_count, key.target, &api->self->id) && self &&
-           MAX_OF(directory_node_joined_ms(self), jobs_labelled_ms(api->jobs, job)) <= run->root.time_ms &&
+           !FIND_BY(run + 1, run->task_count, key.target, &api->self->id) &&
+           cause_earliest_ms(api->jobs, job) <= run->root.time_ms &&
            placement_allows(api->jobs, &run->key, &api->self->id);
 }
 

@@ -1,5 +1,7 @@
 #include "node/core/job/worker_scope.h"
 
+#include "crdt/directory_node.h"
+#include "crdt/node_directory.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
@@ -41,17 +43,31 @@ bool worker_may_be_asked(const struct jobs *jobs, const struct node_id *node, ui
     return verdict == SIGNER_SELECTED || verdict == SIGNER_HISTORY_ONLY;
 }
 
-// Returns true if a row that another node signed is about the worker's own task, and holds no result.
-static bool is_about(const struct jobs *jobs, const struct node_id *worker, const struct event_row *row)
+static bool is_pinned_to(const struct jobs *jobs, const char *name, const struct node_id *worker)
 {
-    if (row->kind == EVENT_ROW_CLAIM)
-        return node_id_equal(&row->is.claim.executor, worker);
-    if (row->kind != EVENT_ROW_SKIP)
+    const struct job *job = jobs_find(jobs, name);
+    return job && job->row && job->row->active && jobs_definition(jobs, job)->node[0] &&
+           jobs_runs_on(jobs, job, worker);
+}
+
+// Returns true if the worker needs a row that `signer`, another node, has signed. The owner of a pinned job
+// needs the outcomes of earlier owners, or it would repeat their runs. It gets no claims of a peer: the
+// result may share its record with other jobs, and a claim without its result would count as a lost run.
+static bool is_needed(const struct jobs *jobs, const struct node_id *worker, const struct node_id *signer,
+                      const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    if (!of)
         return false;
-    const struct job *job = jobs_find(jobs, row_job(row));
-    const bool is_pinned = job && job->row && job->row->active && jobs_definition(jobs, job)->node[0];
-    return node_id_equal(&row->is.skip.occurrence.target, worker) ||
-           (is_pinned && jobs_runs_on(jobs, job, worker));
+    const bool is_pinned = is_pinned_to(jobs, of->job, worker);
+    if (row->kind == EVENT_ROW_SKIP)
+        return is_pinned || node_id_equal(&of->target, worker);
+    const bool is_inherited = is_pinned && node_id_is_zero(&of->target);
+    if (row->kind == EVENT_ROW_RESULT)
+        return is_inherited;
+    const struct directory_node *node = directory_find(&jobs->self->directory, signer);
+    return node_id_equal(&row->is.claim.executor, worker) ||
+           (is_inherited && node && !directory_node_may_admit(node));
 }
 
 bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_t type, struct bytes record)
@@ -71,7 +87,7 @@ bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_
         return false;
     for (size_t i = 0; i < items.count; i++) {
         row_list_get(&items, i, &row);
-        if (!is_about(jobs, node, &row))
+        if (!is_needed(jobs, node, &envelope.signer, &row))
             return false;
     }
     return true;

@@ -17,7 +17,8 @@ bool worker_is_heard(const struct jobs *jobs, const struct node_id *from, uint8_
 // time, or is "" for all jobs. A worker that is not asked cannot delay the answer either.
 bool worker_may_be_asked(const struct jobs *jobs, const struct node_id *node, uint8_t type, const char *job);
 // Returns true if a ledger record may go to `node` in a message of this type. A worker gets the records that
-// it signed, and those that only assign its attempts or close its due times.
+// it signed, those that only assign its attempts or close its due times, and the outcomes of the jobs that
+// are pinned to it. It never gets another node's output.
 bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_t type, struct bytes record);
 
 #endif

@@ -50,7 +50,7 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
     const struct definition_trigger *trigger = &definition->triggers[index];
     return item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
            event_trigger_matches(schedule->self, definition, trigger, item) &&
-           stamp_wall_ms(item->stamp) >= jobs_labelled_ms(schedule->jobs, job);
+           stamp_wall_ms(item->stamp) >= cause_earliest_ms(schedule->jobs, job);
 }
 
 // Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.

@@ -1,9 +1,7 @@
 #include "node/core/triggers/manual_runs.h"
 
-#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
-#include "crdt/node_directory.h"
 #include "node/calendar/text/phrase.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
@@ -15,6 +13,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/backfill.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
@@ -33,17 +32,6 @@ enum {
     CLOSE_MS = 300 * 1000,
 };
 
-// Returns true if this node was in the fleet and had the job's labels when the request was made. Always true
-// unless the job runs on every node.
-static bool was_in_fleet(const struct schedule *schedule, const struct job *job,
-                         const struct run_request *request)
-{
-    const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
-    return !job->spec.is_per_node ||
-           (self && MAX_OF(directory_node_joined_ms(self), jobs_labelled_ms(schedule->jobs, job)) <=
-                        stamp_wall_ms(request->stamp));
-}
-
 // Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
 // the request, even if another node will execute the run (job/executor_placement.h).
 static bool concerns(const struct schedule *schedule, const struct job *job,
@@ -59,7 +47,8 @@ static bool is_runnable(const struct schedule *schedule, const struct job *job,
                         const struct run_request *request)
 {
     return request->action == RUN_REQUEST_RUN && job && job->row &&
-           job->incarnation == request->incarnation && was_in_fleet(schedule, job, request) &&
+           job->incarnation == request->incarnation &&
+           cause_earliest_ms(schedule->jobs, job) <= stamp_wall_ms(request->stamp) &&
            !run_version_is_overtaken(schedule->jobs, job, request);
 }
 

@@ -58,7 +58,7 @@ static void make_identity(struct sim_fleet *fleet, size_t index)
     identity->first_address = identity->address;
 }
 
-static void sign_node(struct sim_fleet *fleet, size_t index, bool is_worker)
+static void sign_node(struct sim_fleet *fleet, size_t index)
 {
     const struct sim_identity *identity = &fleet->identities[index];
     struct label labels[] = {{"all", "yes"}, {"number", ""}};
@@ -66,7 +66,7 @@ static void sign_node(struct sim_fleet *fleet, size_t index, bool is_worker)
     struct node_record record = {.node_key = identity->signer.key,
                                  .labels = {labels, COUNT_OF(labels)},
                                  .weight = 100,
-                                 .is_worker = is_worker,
+                                 .is_worker = identity->is_worker,
                                  .serial = 1,
                                  .authority_number = 1};
     memcpy(record.name, identity->name, sizeof record.name);
@@ -94,6 +94,7 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
                                   .inviter = node_id_of(&first.key),
                                   .labels = {labels, COUNT_OF(labels)},
                                   .uses = 1,
+                                  .is_worker = node < fleet->node_count && fleet->identities[node].is_worker,
                                   .expires_ms = at_ms + 3600 * 1000,
                                   .name_pattern = "*",
                                   .authority_number = 1};
@@ -122,7 +123,7 @@ struct sim_fleet *sim_fleet_new(size_t node_count)
     for (size_t i = 0; i < node_count; i++)
         make_identity(fleet, i);
     for (size_t i = 0; i < node_count; i++)
-        sign_node(fleet, i, false);
+        sign_node(fleet, i);
     return fleet;
 }
 
@@ -137,7 +138,8 @@ void sim_fleet_make_worker(struct sim_fleet *fleet, size_t node)
     fleet->record_count = TRUST_RECORDS + SIM_FLEET_NODE_RECORDS * node;
     for (size_t i = 0; i < SIM_FLEET_NODE_RECORDS; i++)
         buffer_deinit(&fleet->records[fleet->record_count + i].envelope);
-    sign_node(fleet, node, true);
+    fleet->identities[node].is_worker = true;
+    sign_node(fleet, node);
     fleet->record_count = count;
 }
 

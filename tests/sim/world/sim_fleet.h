@@ -13,6 +13,7 @@
 struct sim_identity { // a node's name, keys and address
     size_t number;    // index of the node's records; usually the machine's index
     char name[NAME_SIZE];
+    bool is_worker;
     struct envelope_signer signer;
     struct node_id id;
     struct dh_secret datagram_secret;

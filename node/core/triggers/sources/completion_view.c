@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/retried_task.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/run_outcome.h"
 
@@ -59,7 +60,7 @@ void completions_view_init_replaced(struct completions_view *view, const struct 
                                     const struct job *job, const struct definition *replaced)
 {
     const struct completions *store = &sources->completions;
-    const int64_t labelled_ms = jobs_labelled_ms(sources->jobs, job);
+    const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
     *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
                                       .items = base_alloc(store->count + 1, sizeof *view->items),
                                       .jobs = sources->jobs,
@@ -68,7 +69,7 @@ void completions_view_init_replaced(struct completions_view *view, const struct 
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);
         if (!completions_is_final(sources, item) || !completions_is_followed(sources, job, item) ||
-            item->result.ended_ms < labelled_ms ||
+            item->result.ended_ms < earliest_ms ||
             !is_named(replaced ? replaced : jobs_definition(sources->jobs, job), job->name,
                       item->occurrence.job, of_hook))
             continue;

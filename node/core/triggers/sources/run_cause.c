@@ -1,8 +1,10 @@
 #include "node/core/triggers/sources/run_cause.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
+#include "crdt/node_directory.h"
 #include "crdt/table_record.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/blackout_state.h"
@@ -142,6 +144,16 @@ struct attempts_key cause_key(const struct trigger_sources *sources, const struc
                                  .trigger = trigger,
                                  .target = jobs_target(sources->jobs, job),
                                  .cause = *cause};
+}
+
+int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct self *self = jobs->self;
+    const struct directory_node *node =
+        job->spec.is_per_node ? directory_find(&self->directory, &self->id) : NULL;
+    const int64_t joined_ms = node ? directory_node_joined_ms(node) : 0;
+    // A join time far in the future came from a wrong clock
+    return MAX_OF(joined_ms > self->wall_ms + CLOCK_AHEAD_MS ? 0 : joined_ms, jobs_labelled_ms(jobs, job));
 }
 
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,

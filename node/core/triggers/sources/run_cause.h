@@ -13,6 +13,7 @@
 
 struct trigger_sources;
 struct job;
+struct jobs;
 
 enum {
     // Period over which the hourly limit on starts is counted. The runner counts over exactly one hour; the
@@ -33,6 +34,9 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
 struct attempts_key cause_key(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                               const struct hash *cause);
 
+// Returns the wall time before which no event, upstream result or run request starts the job on this node.
+// For a job on every node, that is when this node joined or got the job's labels. Returns 0 for other jobs.
+int64_t cause_earliest_ms(const struct jobs *jobs, const struct job *job);
 // Returns true if the job's attempt table already contains this occurrence of the trigger.
 bool cause_is_known(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                     const struct hash *cause);

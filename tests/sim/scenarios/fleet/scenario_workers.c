@@ -2,9 +2,12 @@
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/arena.h"
 #include "proto/reason/reason.h"
 
 #include <sqlite3.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { PEER_COUNT = 3, NODE_COUNT = 6, PEERS = 007, WORKERS = 070 };
@@ -260,6 +263,226 @@ static void edits_move_a_job_between_workers_and_peers(void **state)
     scenario_end(sim);
 }
 
+static const char *const UP = "main/up";
+static const struct definition_trigger AFTER_UP = {.kind = DEFINITION_AFTER, .jobs = &UP, .job_count = 1};
+static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+static const char *const TRIGGERED[] = {"down", "event", "manual"};
+
+// Starts a fleet whose last worker has not joined yet. That worker will have the name `late_name`.
+static struct sim *begin_with_late_worker(uint64_t seed, size_t peer_count, const char *late_name)
+{
+    struct sim *sim = sim_new(seed, peer_count + 2, scenario_time("2026-09-22 10:00:00"));
+    snprintf(sim->fleet->identities[peer_count + 1].name, NAME_SIZE, "%s", late_name);
+    sim_fleet_make_worker(sim->fleet, peer_count);
+    sim_fleet_make_worker(sim->fleet, peer_count + 1);
+    sim_fleet_make_late(sim->fleet, peer_count + 1);
+    for (size_t i = 0; i <= peer_count; i++)
+        sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, SECONDS(10));
+    return sim;
+}
+
+static void join_late_worker(struct sim *sim)
+{
+    struct sim_record joining[2];
+    sim_fleet_sign_joining(sim->fleet, sim->node_count - 1, sim_wall_ms(sim), joining);
+    for (size_t i = 0; i < COUNT_OF(joining); i++)
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], joining[i]), SIM_PUT_ADDED);
+    scenario_admit(sim->nodes[0], sim->node_count - 1);
+    sim_node_switch_on(sim->nodes[sim->node_count - 1]);
+}
+
+// Defines the jobs of TRIGGERED like `job`.
+static void define_triggered(struct sim *sim, struct sim_job job)
+{
+    const struct definition_trigger *waits[] = {&AFTER_UP, &ON_GO, NULL};
+    for (size_t i = 0; i < COUNT_OF(TRIGGERED); i++) {
+        job.name = TRIGGERED[i];
+        job.waits = waits[i];
+        job.at_ms = waits[i] ? 0 : scenario_time("2027-01-01 00:00:00");
+        define(sim, job);
+    }
+}
+
+static void define_up(struct sim *sim)
+{
+    const int64_t at_ms = scenario_time("2027-01-01 00:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "up", .at_ms = at_ms, .node = "n1"});
+}
+
+// Triggers each job of TRIGGERED once.
+static void trigger_all(struct sim *sim)
+{
+    sim_run(sim, SECONDS(5));
+    scenario_run_now(sim->nodes[0], "up");
+    scenario_run_now(sim->nodes[0], "manual");
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", HOURS(1))), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(12));
+}
+
+static bool has_lost_skip(const struct sim_node *node)
+{
+    bool is_found = false;
+    sqlite3_stmt *statement;
+    assert_int_equal(sqlite3_prepare_v2(node->disk.database.connection, "SELECT envelope FROM ledger", -1,
+                                        &statement, NULL),
+                     SQLITE_OK);
+    while (sqlite3_step(statement) == SQLITE_ROW) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct envelope envelope;
+        struct row_list items;
+        const void *data = sqlite3_column_blob(statement, 0);
+        assert_int_equal(
+            envelope_parse(bytes_of(data, (size_t)sqlite3_column_bytes(statement, 0)), &envelope), 0);
+        assert_int_equal(row_list_decode(&envelope, &arena, &items), 0);
+        for (size_t i = 0; envelope.kind == ENVELOPE_SKIP && i < items.count; i++)
+            is_found |= items.skips[i].status == LEDGER_LOST;
+    }
+    sqlite3_finalize(statement);
+    return is_found;
+}
+
+struct row_counts {
+    size_t ok, other;
+};
+
+static void count_row(const struct control_reply *reply, void *context)
+{
+    struct row_counts *counts = context;
+    if (reply->kind == CONTROL_REPLY_RUN)
+        ++*(reply->is.run.status == LEDGER_OK ? &counts->ok : &counts->other);
+}
+
+// Asserts that the job has started `ok` times, that the first peer lists those runs and `other` more rows,
+// and that the last node holds no skip record that says `lost`, which a result would hide in that list.
+static void expect_rows(struct sim *sim, const char *name, size_t ok, size_t other)
+{
+    struct row_counts counts = {0};
+    const char *job = sim_jobs_find(sim, name)->full;
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = 100},
+                     count_row, &counts);
+    if (scenario_starts(sim, name) != ok || counts.ok != ok || counts.other != other)
+        fail_msg("%s: %zu starts, %zu ok rows and %zu others; expected %zu and %zu", name,
+                 scenario_starts(sim, name), counts.ok, counts.other, ok, other);
+    assert_false(has_lost_skip(sim->nodes[sim->node_count - 1]));
+}
+
+static bool shows_output(struct sim_node *node, const char *job)
+{
+    bool is_found = false;
+    struct sim_answer *answer =
+        sim_client_request(node->sim, node, &(struct control_request){.kind = CONTROL_LOGS, .job = job});
+    for (size_t i = 0; i < answer->count; i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct control_reply reply;
+        sim_answer_get(answer, i, &arena, &reply);
+        is_found |= reply.kind == CONTROL_REPLY_LOG && reply.is.log.stream == 1;
+    }
+    sim_answer_free(answer);
+    return is_found;
+}
+
+static void replace_worker(size_t peer_count, uint64_t idle_ms, uint64_t offline_ms)
+{
+    char name[NAME_SIZE];
+    snprintf(name, sizeof name, "n%zu", peer_count + 1);
+    struct sim *sim = begin_with_late_worker(9, peer_count, name);
+    struct sim_node *old = sim->nodes[peer_count], *new = sim->nodes[peer_count + 1];
+    define_up(sim);
+    define_triggered(sim, (struct sim_job){.node = name, .work = {"say=100"}});
+    define(sim, (struct sim_job){.name = "once",
+                                 .at_ms = sim_wall_ms(sim) + 8000,
+                                 .node = name,
+                                 .work = {"for=500", "say=100"}});
+    trigger_all(sim);
+    sim_run(sim, idle_ms);
+    define(sim, (struct sim_job){.name = "unrun", .at_ms = sim_wall_ms(sim) + 8000, .node = name});
+    sim_node_power_cut(old);
+    if (offline_ms)
+        trigger_all(sim);
+    sim_run(sim, offline_ms);
+    scenario_expel(sim->nodes[0], old);
+    join_late_worker(sim);
+    sim_run(sim, MINUTES(3));
+    sim_node_kill_network(new);
+    sim_run(sim, MINUTES(3));
+    const bool has_expired = offline_ms > HOURS(1);
+    // An upstream result is passed on for an hour only (docs/limits.md)
+    for (size_t i = has_expired; i < COUNT_OF(TRIGGERED); i++)
+        expect_rows(sim, TRIGGERED[i], offline_ms && !has_expired ? 2 : 1, has_expired);
+    expect_rows(sim, "once", 1, 0);
+    assert_true(shows_output(sim->nodes[0], "main/once"));
+    assert_false(shows_output(new, "main/once"));
+    expect_rows(sim, "unrun", !has_expired, has_expired);
+    scenario_end(sim);
+}
+
+static void replacement_repeats_nothing(void **state)
+{
+    (void)state;
+    replace_worker(1, 0, 0);
+    replace_worker(4, 0, 0);
+}
+
+static void replacement_repeats_nothing_after_a_while(void **state)
+{
+    (void)state;
+    replace_worker(1, MINUTES(20), 0);
+    replace_worker(1, MINUTES(100), 0);
+}
+
+static void replacement_runs_what_was_left(void **state)
+{
+    (void)state;
+    replace_worker(1, 0, SECONDS(20));
+    replace_worker(4, MINUTES(1), SECONDS(20));
+}
+
+static void what_expired_before_the_replacement_gets_a_row(void **state)
+{
+    (void)state;
+    replace_worker(1, MINUTES(1), MINUTES(130));
+}
+
+static void newly_pinned_worker_repeats_nothing(void **state)
+{
+    (void)state;
+    static const char *const nodes[] = {"n1", "n4", "n5", "n6"};
+    struct sim *sim = begin(10);
+    define_up(sim);
+    for (size_t i = 0; i < COUNT_OF(nodes); i++) {
+        const struct sim_job job = {.node = nodes[i], .nodes_since_ms = i ? sim_wall_ms(sim) : 0};
+        scenario_partition(sim, PEERS,
+                           WORKERS); // until every peer has the edits, so that none ignores the worker
+        define_triggered(sim, job);
+        sim_run(sim, SECONDS(1));
+        sim_net_heal_all(sim);
+        sim_run(sim, SECONDS(10));
+        trigger_all(sim);
+        for (size_t k = 0; k < COUNT_OF(TRIGGERED); k++)
+            expect_rows(sim, TRIGGERED[k], i + 1, 0);
+    }
+    scenario_end(sim);
+}
+
+static void joining_creates_no_past(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_late_worker(11, 1, "n3");
+    define_up(sim);
+    define_triggered(sim, (struct sim_job){.spread = DEFINITION_SPREAD_ALL});
+    trigger_all(sim);
+    sim_run(sim, MINUTES(2));
+    join_late_worker(sim);
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < COUNT_OF(TRIGGERED); i++)
+        assert_int_equal(scenario_starts(sim, TRIGGERED[i]), 2);
+    trigger_all(sim);
+    for (size_t i = 0; i < COUNT_OF(TRIGGERED); i++)
+        assert_int_equal(scenario_starts(sim, TRIGGERED[i]), 5);
+    scenario_end(sim);
+}
+
 static uint64_t count_rejected(const struct sim *sim)
 {
     uint64_t count = 0;
@@ -299,6 +522,12 @@ int main(void)
         cmocka_unit_test(fan_outs_dependencies_and_manual_runs_reach_workers),
         cmocka_unit_test(peer_grants_the_permits_of_workers),
         cmocka_unit_test(edits_move_a_job_between_workers_and_peers),
+        cmocka_unit_test(replacement_repeats_nothing),
+        cmocka_unit_test(replacement_repeats_nothing_after_a_while),
+        cmocka_unit_test(replacement_runs_what_was_left),
+        cmocka_unit_test(what_expired_before_the_replacement_gets_a_row),
+        cmocka_unit_test(newly_pinned_worker_repeats_nothing),
+        cmocka_unit_test(joining_creates_no_past),
         cmocka_unit_test(idle_fleet_sends_nothing_over_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
