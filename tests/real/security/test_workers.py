@@ -55,6 +55,28 @@ class Workers(fleet_case.FleetCase):
         peer.stop()
         fleet.wait_until(lambda: "no peer is online" in " ".join(kiosk.status()["problems"]), 60, "the worker misses its peer")
 
+    def test_replacement_repeats_nothing(self):
+        peer = self.fleet.first_node("peer1")
+        old = self.fleet.join("w", peer, "--worker")
+        peer.add("up", "--every", "30d", "--node", "peer1", "--", "true")
+        peer.add("down", "--after", "up", "--node", "w", "--", "true")
+        peer.add("manual", "--every", "30d", "--node", "w", "--", "true")
+
+        def run_both(count):
+            for job in ("up", "manual"):
+                peer.run("run", job, "--wait")
+            for job in ("down", "manual"):
+                fleet.wait_until(lambda: [row["outcome"] for row in peer.runs(job)] == ["ok"] * count, 60, f"{job} has run")
+
+        run_both(1)
+        old.stop()
+        new = self.fleet.node("new")
+        new.run("join", "-", stdin=peer.run("invite", "--replace", "w").stdout)
+        new.start()
+        run_both(2)
+        for job in ("down", "manual"):
+            self.assertEqual(peer.runs(job, "--duplicates"), [])
+
     def test_worker_reports_only_what_it_knows(self):
         peer = self.fleet.first_node("peer1")
         w1, w2 = (self.fleet.join(name, peer, "--worker", "--label", "site=field") for name in ("w1", "w2"))
