@@ -44,6 +44,16 @@ static bool makes_worker(const struct directory_record *record)
                                          : record->invite->body.invite.is_worker;
 }
 
+// Neither an admission's time nor its id shows which came first, so a second one can only take rights away.
+static bool has_joined_as_worker(const struct directory_node *node)
+{
+    for (const struct directory_record *record = node->records; record && record->invite;
+         record = record->next)
+        if (makes_worker(record))
+            return true;
+    return false;
+}
+
 bool directory_node_may_admit(const struct directory_node *node)
 {
     for (const struct directory_record *record = node->records; record; record = record->next)
@@ -124,9 +134,8 @@ int64_t directory_node_matched_until_ms(const struct directory_node *node,
     if (matches(context, node->name, &node->labels, node->is_worker))
         return INT64_MAX;
     const struct directory_record *admission = node->admission;
-    bool did_match =
-        admission && matches(context, admission->body.admission.name, &admission->invite->body.invite.labels,
-                             admission->invite->body.invite.is_worker);
+    bool did_match = admission && matches(context, admission->body.admission.name,
+                                          &admission->invite->body.invite.labels, has_joined_as_worker(node));
     int64_t until_ms = 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
@@ -148,14 +157,11 @@ static void apply_admission(struct directory_node *node, const struct directory_
     const struct hash salt = hash_tagged("katydid-salt-1", bytes_of(node->key.b, sizeof node->key.b));
     memcpy(node->salt, salt.b, sizeof node->salt);
     node->weight = DIRECTORY_NODE_WEIGHT;
-    // Neither an admission's time nor its id shows which came first, so a second one can only take rights
-    // away
-    node->is_worker = node->has_runner_conflict = false;
-    for (const struct directory_record *other = node->records; other && other->invite; other = other->next) {
-        node->is_worker |= makes_worker(other);
+    node->is_worker = has_joined_as_worker(node);
+    node->has_runner_conflict = false;
+    for (const struct directory_record *other = node->records; other && other->invite; other = other->next)
         node->has_runner_conflict |=
             memcmp(&other->body.admission.runner_key, &body->runner_key, sizeof body->runner_key) != 0;
-    }
     node->runner_key = node->has_runner_conflict ? (struct public_key){0} : body->runner_key;
     node->serial = 0;
     node->record = record->id;

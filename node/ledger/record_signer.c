@@ -1,6 +1,7 @@
 #include "node/ledger/record_signer.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/limits.h"
 #include "proto/reason/reason.h"
@@ -50,15 +51,30 @@ static bool has_say(const void *context, const char *name, const struct labels *
     return is_selected || is_summary || (is_owned_by_peer && !statement->is_attempt_success);
 }
 
+// Returns true if the version dates from after `lost_ms`, when the signer lost the labels or role that it
+// needs. A version with a changed schedule does not show the job's age, so it still covers runs that began
+// earlier.
+static bool is_newer_than_loss(const struct signer_statement *statement, const struct definition *definition,
+                               int64_t lost_ms)
+{
+    return stamp_wall_ms(definition->nodes_since) > lost_ms ||
+           (stamp_wall_ms(definition->since) > lost_ms &&
+            (definition->schedule_version <= 1 || statement->began_ms > lost_ms));
+}
+
 static enum signer_verdict judge_selection(const struct signer_statement *statement,
                                            const struct directory_node *signer,
                                            const struct definition *definition, int64_t until_ms)
 {
     if (definition && definition->node[0] && signer->has_weak_name && signer->has_lost_name)
         return SIGNER_REFUSED;
-    if (definition)
-        until_ms = MIN_OF(until_ms, directory_node_matched_until_ms(
-                                        signer, has_say, &(struct subject){statement, definition}));
+    if (definition) {
+        const int64_t lost_ms =
+            directory_node_matched_until_ms(signer, has_say, &(struct subject){statement, definition});
+        if (is_newer_than_loss(statement, definition, lost_ms))
+            return SIGNER_REFUSED;
+        until_ms = MIN_OF(until_ms, lost_ms);
+    }
     if (until_ms == INT64_MAX)
         return SIGNER_SELECTED;
     const int64_t limit_ms = definition && definition->time_limit_ms ? (int64_t)definition->time_limit_ms

@@ -9,7 +9,7 @@
 // - The result of a task that is bound to a node counts only from that node.
 // - A node that was selected before an edit or a change of its labels may not have heard of the change. Its
 //   records count for LIMIT_REPLACED_UNSIGNED_MS more, plus the job's time limit. Later ones are only
-//   history.
+//   history. Former labels or a former role give no say on a job that was added or moved after the change.
 // - Any other peer is a bystander. If no selected node is available, a bystander records that runs did not
 //   happen. That counts only for a run that is too old to start, and never pauses the job.
 //

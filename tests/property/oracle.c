@@ -322,6 +322,9 @@ static bool ever_had_say(const struct model *model, const struct fact *record, b
             if (version->kind != FACT_DEFINITION || version->job != record->job ||
                 !gives_say(model, version, identity, record))
                 continue;
+            // A job that is deleted and added again is a new job. The runner cannot tell their results apart.
+            if (!is_for_runner && version->incarnation < record->incarnation)
+                continue;
             // A node cannot use a name that another node holds. The runner does not check this.
             if (!is_for_runner && version->name && version->name < PEER && version->name != record->signer)
                 continue;

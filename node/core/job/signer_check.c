@@ -39,14 +39,22 @@ static bool is_too_old(const struct jobs *jobs, const struct job *job, const str
     return last_ms <= wall_ms - MAX_OF(window_ms, (int64_t)START_TIME_LATE_MS);
 }
 
+static bool is_peer(const void *context, const char *name, const struct labels *labels, bool is_worker)
+{
+    (void)context, (void)name, (void)labels;
+    return !is_worker;
+}
+
 // Returns the highest verdict among all versions of the job. A node that was offline or has joined since
 // lacks some of them. The versions that it has say until when those may have selected other nodes.
+// The versions of an earlier incarnation give no say on `incarnation`, which is 0 to ask about any.
 static enum signer_verdict judge_by_versions(const struct table_job *versions, uint64_t incarnation,
                                              const struct signer_statement *statement,
                                              const struct directory_node *signer)
 {
     enum signer_verdict verdict = SIGNER_REFUSED;
-    int64_t until_ms = INT64_MAX, unknown_ms = 0, recreated_ms = 0, selected_ms = 0;
+    int64_t until_ms = INT64_MAX, unknown_ms = 0, recreated_ms = 0, selected_ms = 0, created_ms = 0;
+    const uint64_t subject = incarnation ? incarnation : versions->incarnation;
     const struct table_record *newer = NULL;
     for (const struct table_record *record = NULL;
          verdict != SIGNER_SELECTED && (record = table_job_next_record(versions, record));) {
@@ -56,10 +64,10 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
         const int64_t signed_ms = stamp_wall_ms(record->stamp);
         if (newer && (record->incarnation != newer->incarnation || record->version + 1 < newer->version))
             unknown_ms = MAX_OF(unknown_ms, selected_ms);
-        if (record->incarnation >= incarnation)
-            recreated_ms = record->incarnation > incarnation ? signed_ms : 0;
+        if (record->incarnation >= subject)
+            recreated_ms = record->incarnation > subject ? signed_ms : 0;
         selected_ms = 0;
-        if (record->kind == TABLE_RECORD_DEFINITION) {
+        if (record->kind == TABLE_RECORD_DEFINITION && record->incarnation >= incarnation) {
             CLEANUP(arena_deinit) struct arena arena = {0};
             struct definition definition;
             table_record_definition(record, &arena, &definition);
@@ -67,14 +75,17 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
                 signer_judge(statement, signer, &definition, MAX_OF(until_ms, signed_ms));
             verdict = MAX_OF(verdict, own);
             selected_ms = stamp_wall_ms(definition.nodes_since);
+            if (record->incarnation == incarnation && definition.schedule_version == 1)
+                created_ms = stamp_wall_ms(definition.since);
         }
         until_ms = signed_ms;
         newer = record;
     }
     unknown_ms = MAX_OF(unknown_ms, MAX_OF(selected_ms, recreated_ms));
     const enum signer_verdict by_unknown = signer_judge(statement, signer, NULL, unknown_ms);
-    if (!directory_node_may_admit(
-            signer)) // a worker gets no benefit of the doubt, but is not reported either
+    // A node that was never a peer while the job existed gets no benefit of the doubt, but is not reported
+    // either.
+    if (directory_node_matched_until_ms(signer, is_peer, NULL) <= created_ms)
         return verdict == SIGNER_REFUSED && by_unknown != SIGNER_REFUSED ? SIGNER_NOT_YET : verdict;
     return MAX_OF(verdict, by_unknown);
 }
@@ -93,7 +104,7 @@ static enum signer_verdict judge_worker(const struct jobs *jobs, const char *nam
         if (verdict == SIGNER_SELECTED || (current->version == 1 && versions->incarnation == 1))
             return verdict;
     }
-    return judge_by_versions(versions, incarnation ? incarnation : versions->incarnation, statement, signer);
+    return judge_by_versions(versions, incarnation, statement, signer);
 }
 
 enum signer_verdict signer_check_executor(const struct jobs *jobs, const char *job,
@@ -144,12 +155,6 @@ static enum signer_verdict check_worker_row(const struct jobs *jobs, const struc
            : (struct signer_statement){.began_ms = cursor->decided_ms, .written_ms = cursor->decided_ms};
     return judge_worker(jobs, row_job(row), incarnation, &statement,
                         directory_find(&jobs->self->directory, &row->signer));
-}
-
-static bool is_peer(const void *context, const char *name, const struct labels *labels, bool is_worker)
-{
-    (void)context, (void)name, (void)labels;
-    return !is_worker;
 }
 
 bool signer_is_limited(const struct jobs *jobs, const struct event_row *row)

@@ -128,6 +128,12 @@ static void node_cannot_choose_a_restricted_keys_labels(void **state)
     assert_int_equal(node(SECOND)->labels.count, 2);
 }
 
+static bool is_peer(const void *context, const char *name, const struct labels *labels, bool is_worker)
+{
+    (void)context, (void)name, (void)labels;
+    return !is_worker;
+}
+
 static void worker_stays_a_worker_and_admits_nobody(void **state)
 {
     (void)state;
@@ -139,6 +145,20 @@ static void worker_stays_a_worker_and_admits_nobody(void **state)
     const struct record_id id = add(support_sign_admission(&first, &peer));
     (void)add(support_sign_keys(&second, &id, 1));
     assert_true(node(SECOND)->is_worker);
+    // A later node record does not make it a former peer.
+    const struct node_record record = {.node_key = second.key,
+                                       .name = "second",
+                                       .weight = 100,
+                                       .serial = 1,
+                                       .at_ms = SUPPORT_WALL_MS,
+                                       .authority_number = 3,
+                                       .is_worker = true};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct support_envelope signed_ = {0};
+    node_record_encode(&record, &body);
+    signed_.id = envelope_sign(&alice, ENVELOPE_NODE, buffer_view(&body), &signed_.bytes);
+    (void)add(signed_);
+    assert_int_equal(directory_node_matched_until_ms(node(SECOND), is_peer, NULL), 0);
 }
 
 static void inviter_that_becomes_a_worker_unseats_nobody(void **state)

@@ -31,11 +31,12 @@ static void assert_reported(struct sim_node *node, const struct sim_node *signer
         assert_string_equal(finding.packed, "");
 }
 
-static void set_label(struct sim_node *node, uint64_t serial, const struct label *label)
+static void set_node(struct sim_node *node, uint64_t serial, const struct label *label, bool is_worker)
 {
     struct node_record record = {.node_key = node->identity->signer.key,
                                  .labels = {label, label != NULL},
                                  .weight = 100,
+                                 .is_worker = is_worker,
                                  .serial = serial,
                                  .at_ms = sim_wall_ms(node->sim),
                                  .authority_number = 1};
@@ -47,6 +48,11 @@ static void set_label(struct sim_node *node, uint64_t serial, const struct label
     signed_.id =
         envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &signed_.envelope);
     assert_int_equal(sim_client_put(node->sim, node, signed_), SIM_PUT_ADDED);
+}
+
+static void set_label(struct sim_node *node, uint64_t serial, const struct label *label)
+{
+    set_node(node, serial, label, false);
 }
 
 static void forge_success(struct sim_node *forger, struct sim_node *to, const char *job)
@@ -156,6 +162,62 @@ static void relabelled_node_loses_its_say_after_a_day(void **state)
     scenario_end(sim);
 }
 
+// n2 loses its label or becomes a worker. That leaves it a say on `build`, but none on a job added
+// afterwards.
+static void check_later_job(bool is_demoted)
+{
+    static const char *const LATER[] = {"main/later"};
+    static const struct definition_trigger AFTER_LATER = {
+        .kind = DEFINITION_AFTER, .jobs = LATER, .job_count = 1};
+    struct sim *sim = begin_chain(true);
+    struct sim_node *peer = sim->nodes[0], *forger = sim->nodes[1];
+    struct sim_job later = {
+        .name = "later", .at_ms = scenario_time("2026-12-01 00:00:00"), .where = {&PRODUCTION, !is_demoted}};
+    set_node(forger, 3, is_demoted ? &PRODUCTION : NULL, is_demoted);
+    sim_run(sim, SECONDS(5));
+    scenario_define(peer, &later);
+    scenario_define(peer, &(struct sim_job){.name = "publish", .waits = &AFTER_LATER, .node = "n1"});
+    sim_run(sim, SECONDS(10));
+    forge_success(forger, peer, "main/later");
+    later.at_ms += (int64_t)HOURS(1); // a new schedule hides when the job was added
+    scenario_define(peer, &later);
+    sim_run(sim, SECONDS(10));
+    forge_success(forger, peer, "main/later");
+    assert_int_equal(scenario_starts(sim, "publish"), 0);
+    assert_reported(peer, forger);
+    forge_success(forger, peer, "main/build");
+    assert_int_equal(scenario_starts(sim, "deploy"), 1);
+    scenario_end(sim);
+}
+
+static void former_label_gives_no_say_on_a_later_job(void **state)
+{
+    (void)state;
+    check_later_job(false);
+}
+
+static void former_role_gives_no_say_on_a_later_job(void **state)
+{
+    (void)state;
+    check_later_job(true);
+}
+
+static void deleted_job_gives_no_say_on_its_successor(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_chain(true);
+    scenario_delete(sim->nodes[0], "build");
+    sim_run(sim, SECONDS(5));
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "build", .at_ms = scenario_time("2026-12-01 00:00:00"), .node = "n1"});
+    sim_run(sim, SECONDS(10));
+    forge_success(sim->nodes[1], sim->nodes[0], "main/build");
+    assert_int_equal(scenario_starts(sim, "deploy"), 0);
+    assert_reported(sim->nodes[0], sim->nodes[1]);
+    scenario_end(sim);
+}
+
 // The job moves to n3, which was offline all along and so never learns the version that selected n1.
 static void moved_job_repeats_nothing_and_keeps_its_history(void **state)
 {
@@ -186,6 +248,9 @@ int main(void)
         cmocka_unit_test(bystander_ends_no_waiting_due_time),
         cmocka_unit_test(result_that_overtakes_a_label_counts_later),
         cmocka_unit_test(relabelled_node_loses_its_say_after_a_day),
+        cmocka_unit_test(former_label_gives_no_say_on_a_later_job),
+        cmocka_unit_test(former_role_gives_no_say_on_a_later_job),
+        cmocka_unit_test(deleted_job_gives_no_say_on_its_successor),
         cmocka_unit_test(moved_job_repeats_nothing_and_keeps_its_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,6 +14,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
+#include "proto/record/authority_records.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -277,6 +278,36 @@ static void result_of_a_node_that_may_not_run_the_job_is_denied(void **state)
     support_attack_started(runner, &start);
 }
 
+// The node record takes away the label role=storage. The second version of `up` is newer than that, the third
+// older.
+static void former_label_gives_no_say_on_a_later_job(void **state)
+{
+    static const struct label storage = {"role", "storage"};
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const int64_t due_ms = support_runner_due(), lost_ms = due_ms - 60000;
+    struct node_record record = {
+        .node_key = runner->node.key, .weight = 100, .serial = 2, .at_ms = lost_ms, .authority_number = 1};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    snprintf(record.name, sizeof record.name, "node-%d", SUPPORT_RUNNER_NODE);
+    node_record_encode(&record, &body);
+    (void)envelope_sign(&runner->alice, ENVELOPE_NODE, buffer_view(&body), &envelope);
+    assert_true(support_runner_feed(runner, buffer_view(&envelope)));
+    struct ledger_result result = result_of("main/up", due_ms, LEDGER_OK);
+    struct definition up = support_runner_definition(runner, "up", "true");
+    start.cause_record = occurrence_of(&result);
+    up.where = (struct labels){&storage, 1};
+    for (up.version = 2; up.version <= 3; up.version++) {
+        up.since = stamp_of_wall_ms(up.version == 2 ? lost_ms + 1 : lost_ms - 1);
+        result.definition = support_attack_define(runner, &up).definition;
+        assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+        if (up.version == 2)
+            support_attack_denied(runner, &start, 4, "no known definition lets it run");
+    }
+    support_attack_started(runner, &start);
+}
+
 // Returns the successful result of a retry of `failed`.
 static struct ledger_result retry_of(const struct ledger_result *failed)
 {
@@ -426,6 +457,7 @@ int main(int argc, char **argv)
         TEST(surplus_result_does_not_reach_the_command),
         TEST(same_result_starts_the_job_once),
         TEST(result_of_a_node_that_may_not_run_the_job_is_denied),
+        TEST(former_label_gives_no_say_on_a_later_job),
         TEST(forged_repeated_task_is_denied),
         TEST(single_job_does_not_take_the_cause_of_a_repeated_run),
         TEST(repeated_summary_needs_a_signer_that_may_run_the_job),
