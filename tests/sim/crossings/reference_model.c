@@ -338,12 +338,16 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     struct model_expectation expectation = firing_of(history, task);
     if (expectation.demand == MODEL_FORBIDDEN)
         return expectation;
+    // A file change from just before a pause meets the busy policy at once, and not only after the resume
+    const struct crossing_job *job = &history->jobs[task.job];
+    if (job->trigger == ON_FILE && !surely_contains(job->pause, expectation.due_ms))
+        apply_busy(history, task, &expectation);
     apply_pause(history, task, &expectation);
     apply_edit(history, task, &expectation);
     apply_busy(history, task, &expectation);
     apply_outage(history, task, &expectation);
     apply_expiry(history, task, &expectation);
-    if (history->jobs[task.job].placement == PLACE_ROLLING)
+    if (job->placement == PLACE_ROLLING)
         apply_rollout(history, task, &expectation);
     return expectation;
 }
