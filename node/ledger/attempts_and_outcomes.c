@@ -153,6 +153,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     struct row_run run;
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
+        if (!due->earliest_claim_ms || claim->at_ms < due->earliest_claim_ms)
+            due->earliest_claim_ms = claim->at_ms;
         if (!due->local_ms)
             due->local_ms = claim->local_ms;
         if (ledger_root_is_zero(&due->root))

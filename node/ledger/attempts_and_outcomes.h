@@ -70,7 +70,9 @@ struct attempts_row { // one occurrence and its attempts
     bool is_provisional;       // the only record is a provisional skip record (attempts_is_provisional)
     int64_t settled_ms;        // wall time of the latest result or skip record
     int64_t needed_ms; // wall time until which the event behind the occurrence can fire a trigger, or 0
-    int64_t local_ms;  // the local time named by the occurrence's first known claim, or 0
+    int64_t
+        earliest_claim_ms; // wall time of the first known claim, even if a later owner claimed again, or 0
+    int64_t local_ms;      // the local time named by the occurrence's first known claim, or 0
     // Wall time at which the occurrence entered this node's run queue, or 0. It is saved here when the
     // occurrence leaves the queue without starting, for example because this node must take over the job
     // again.

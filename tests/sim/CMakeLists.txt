@@ -59,6 +59,8 @@ katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1
 katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
 # An event expires while a node of its job is offline: a job on all nodes, and a pinned one.
 katydid_test(sim.crossings_expired_task NICE PROGRAM sim_seeds --crossings --seed 266 --count 1)
+katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --crossings --seed 9400035 --count 1)
+katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings --seed 9400349 --count 1)
 katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled

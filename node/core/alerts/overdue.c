@@ -114,12 +114,26 @@ static struct reason explain_wait(const struct jobs_pending *pending)
                                                         : REASON_OVERDUE_UNFINISHED);
 }
 
+// Returns since when the attempt has waited. A new owner queues a run again, which must not restart its
+// grace.
+static int64_t waiting_since_ms(const struct search *search, const struct jobs_pending *pending)
+{
+    const struct attempts_row *due = attempts_find(&search->job->attempts, &pending->key);
+    if (pending->is_held)
+        return pending->ready_ms;
+    if (pending->cause != FRAME_QUEUED || pending->attempt > 1 || !due || !due->earliest_claim_ms ||
+        jobs_is_task(search->job, &due->key.target))
+        return pending->start_ms;
+    return MIN_OF(pending->start_ms,
+                  start_time_ms(search->schedule->jobs, search->job, &due->key, due->earliest_claim_ms));
+}
+
 static void find_waiting(struct search *search)
 {
     const struct job_pending_list *list = &search->job->pending;
     for (size_t i = 0; i < list->count; i++) {
         const struct jobs_pending *pending = &list->items[i];
-        const int64_t since_ms = pending->is_held ? pending->ready_ms : pending->start_ms;
+        const int64_t since_ms = waiting_since_ms(search, pending);
         if (is_late(search, owed_ms(search, since_ms)))
             add(search, since_ms, explain_wait(pending).packed);
     }

@@ -267,15 +267,24 @@ static bool is_untriggered(const struct event_row *row)
     return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
 }
 
+static bool has_ended_attempt(const struct trigger_sources *sources, const struct ledger_occurrence *task)
+{
+    const struct job *job = jobs_find(sources->jobs, task->job);
+    const struct attempts_key key = attempts_key_of(task, task->due_ms);
+    const struct attempts_row *due = job ? attempts_find(&job->attempts, &key) : NULL;
+    return due && attempts_last_ended(due);
+}
+
 // Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
 // a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
-// on all nodes alike.
+// on all nodes alike, unless it finds a task that has already begun.
 static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
 {
     const char *job = row_occurrence(row)->job;
     if (row->kind == EVENT_ROW_SKIP) {
         const enum reason_class class = reason_class(row->is.skip.reason);
-        if (row->is.skip.count > 1 || class == REASON_CLASS_PAUSED || class == REASON_CLASS_BLACKOUT)
+        const bool is_suspended = class == REASON_CLASS_PAUSED || class == REASON_CLASS_BLACKOUT;
+        if (row->is.skip.count > 1 || (is_suspended && !has_ended_attempt(sources, row_occurrence(row))))
             return false;
     }
     for (size_t i = 0; i < sources->completions.downstream_count; i++) {
