@@ -61,6 +61,7 @@ katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 
 katydid_test(sim.crossings_expired_task NICE PROGRAM sim_seeds --crossings --seed 266 --count 1)
 katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --crossings --seed 9400035 --count 1)
 katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings --seed 9400349 --count 1)
+katydid_test(sim.crossings_missed_range NICE PROGRAM sim_seeds --crossings --seed 9400849 --count 1)
 katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled

@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/calendar/due_times.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -18,6 +19,8 @@
 // How long upstream results are kept; the run that they trigger may be queued for a day
 #define KEEP_MS   (25 * 3600 * 1000LL)
 #define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
+
+enum { RANGE_COUNT_MAX = 256 }; // due times of one skip record for which downstream tasks are closed
 
 static void item_free(struct completions_item *item)
 {
@@ -284,7 +287,7 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
     if (row->kind == EVENT_ROW_SKIP) {
         const enum reason_class class = reason_class(row->is.skip.reason);
         const bool is_suspended = class == REASON_CLASS_PAUSED || class == REASON_CLASS_BLACKOUT;
-        if (row->is.skip.count > 1 || (is_suspended && !has_ended_attempt(sources, row_occurrence(row))))
+        if (is_suspended && !has_ended_attempt(sources, row_occurrence(row)))
             return false;
     }
     for (size_t i = 0; i < sources->completions.downstream_count; i++) {
@@ -353,6 +356,38 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
         add_item(sources, row, &fields);
 }
 
+// Stores the later due times of a skip record for a range of this node's tasks, as far as a downstream run
+// may still wait for them. They only close downstream tasks. They trigger nothing, because a runner can
+// verify only the first due time of a range.
+static void add_skipped_range(struct trigger_sources *sources, const struct event_row *row)
+{
+    const struct ledger_skip *skip = &row->is.skip;
+    const struct ledger_occurrence *first = &skip->occurrence;
+    const struct job *job = jobs_find(sources->jobs, first->job);
+    if (!job || !job->row || job->incarnation != first->incarnation ||
+        job->spec.schedule_version != first->schedule_version || first->trigger >= job->trigger_count ||
+        !job->triggers[first->trigger].compiled || !hash_is_zero(&first->cause) ||
+        !node_id_equal(&first->target, &sources->self->id) ||
+        !node_id_equal(&row->signer, &sources->self->id) || !may_leave_task_open(sources, row))
+        return;
+    const bool would_trigger = completions_is_awaited(sources, job->name, skip->status) ||
+                               was_awaited(sources, job->name, skip->status);
+    struct event_row single = *row;
+    int64_t due_ms = MAX_OF(first->due_ms, skip->at_ms - COMPLETIONS_WINDOW_MS);
+    for (uint32_t i = 1;
+         i < RANGE_COUNT_MAX && due_next(job->triggers[first->trigger].compiled, due_ms, &due_ms) &&
+         due_ms <= skip->last_due_ms;
+         i++) {
+        single.is.skip.occurrence.due_ms = due_ms;
+        const struct completions_item fields = {
+            .occurrence = single.is.skip.occurrence,
+            .result = {.status = would_trigger ? LEDGER_OPEN : skip->status, .ended_ms = skip->at_ms},
+            .position = i};
+        if (!is_stored(&sources->completions, row, i))
+            add_item(sources, &single, &fields);
+    }
+}
+
 void completions_add(struct trigger_sources *sources, const struct event_row *row)
 {
     struct event_row single;
@@ -360,6 +395,8 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
     const bool is_used = sources->completions.downstream_count || sources->completions.replaced_count;
     for (uint32_t i = 0; is_used && row_single(row, i, &single); i++)
         add_run(sources, &single, i);
+    if (is_used && row->kind == EVENT_ROW_SKIP && row->is.skip.count > 1)
+        add_skipped_range(sources, row);
 }
 
 bool completions_has_pending(const struct trigger_sources *sources)
