@@ -252,14 +252,17 @@ class Tokens(Joining):
     def test_an_operator_invites_only_within_its_scope(self):
         berlin = self.one.operator("berlin", "--namespace", "*", "--label", "site=berlin", "--action", "invite")
         pauser = self.one.operator("pauser", "--action", "pause")
-        for key, options, what in ((berlin, [], "labels"), (berlin, ["--label", "site=munich"], "labels"),
+        for key, options, what in ((berlin, ["--label", "site=munich"], "labels"),
+                                   (berlin, ["--label", "site=berlin", "--label", "role=db"], "labels"),
                                    (pauser, [], "`invite`")):
             answer = self.one.run("--operator", key, "invite", *options, status=fleet.FAILED)
             self.assertIn(what, answer.stderr)
             self.assertEqual(answer.stdout, "")
-        token = self.token(self.one, "--operator", berlin, "--label", "site=berlin")
+        token = self.token(self.one, "--operator", berlin)  # the key's labels are the default
         # The authority log has grown since the fleet was created
         self.two.run("join", "-", "--name", "two", stdin=token)
+        labels = {member["name"]: member["labels"] for member in self.one.ask("members", status=None)["items"]}
+        self.assertEqual(labels["two"], {"site": "berlin"})
 
     def test_invalid_options_are_refused(self):
         for options in (["--uses", "0"], ["--uses", "x"], ["--expires", "0s"], ["--expires", "soon"], ["--label", "site"],
