@@ -150,6 +150,7 @@ void support_core_deinit(struct support_core *core)
 {
     outbox_deinit(&core->self.outbox);
     gossip_free(core->fleet.gossip);
+    free(core->fleet.refusals.items);
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
