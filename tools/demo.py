@@ -160,7 +160,9 @@ class Demo:
         self.print_indented(f"output of the backup job: {self.katydid('bert', 'logs', 'backup-etc').stdout.strip()}")
 
     def runs(self, name, job, *options):
-        return self.query(name, "runs", job, "--limit", "500", *options)["items"]
+        """Returns the job's rows, with each run on several nodes replaced by its tasks."""
+        runs = self.query(name, "runs", job, "--limit", "500", *options)["items"]
+        return [row for run in runs for row in run.get("parts") or [run]]
 
     def ended(self, name, job):
         return [row for row in self.runs(name, job) if row["outcome"]]
