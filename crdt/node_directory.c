@@ -335,8 +335,7 @@ static bool is_full(const struct directory *directory, const struct directory_re
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
     if ((record->kind == ENVELOPE_NODE && !is_new_node) || is_final_revocation(record))
-        return false; // whoever has filled the directory must not thereby prevent an expulsion or a
-                      // revocation
+        return false; // a full directory must not block an expulsion or a revocation
     return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
            (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
 }

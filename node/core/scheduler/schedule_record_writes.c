@@ -92,7 +92,7 @@ static bool is_skip_status(enum ledger_status status)
     return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;
 }
 
-// Returns the value of `triggered_ms` for a skip record. An occurrence that has a claim has it there.
+// Returns the trigger time to store in a skip record. A claimed run already has that time in its claim.
 static int64_t skip_triggered_ms(const struct schedule *schedule, const struct job *job,
                                  const struct attempts_key *key)
 {

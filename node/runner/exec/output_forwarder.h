@@ -2,7 +2,7 @@
 //
 //     command --> source pipes --> forwarder --> sink pipes --> runner, network process
 //
-// Whoever has one end of a pipe can make any operation on the other end wait, even a non-blocking one. The
+// A process with one end of a pipe can make any operation on the other end wait, even a non-blocking one. The
 // runner and the network process therefore share no pipe with a less privileged user. A forwarder that is
 // held up delays only the output of its own command. It copies with read and write, so the sinks refer to no
 // memory of the command. Commands of root and of the agent's own user control the runner anyway, and get no
