@@ -2,28 +2,20 @@
 measured in turn. Needs root, network namespaces and nftables."""
 import json
 import os
-import shutil
 import time
 
 import chaos
 import chaos_network
 import fleet
 import history
-import network
 import tables
+import traffic
 
 NODE_COUNT = 5
 JOB_COUNT = 40  # enough that the outbound-only node is a replica of some job of the killed node
 IDLE_SECONDS = 80  # links close after 60 idle seconds, and the firewall forgets UDP flows after 30
 KILL_AHEAD_SECONDS = 2.3  # an owner claims a run 2 s ahead, which would open its links
 DRAIN_SECONDS = 12
-
-
-def can_run(table, part):
-    missing = network.namespaces_missing() or (None if shutil.which("nft") else "no nft command")
-    if missing:
-        table.remark(f"{part}: skipped, needs network namespaces and nftables: {missing}")
-    return not missing
 
 
 def in_turn(number, first, second):
@@ -66,7 +58,7 @@ class QuietFleet:
 
 
 def measure_outbound(table, rounds):
-    if not can_run(table, "outbound"):
+    if not traffic.can_run(table, "outbound"):
         return
     with tables.Agents(chaos_network.FilteredNetwork) as one, tables.Agents(chaos_network.FilteredNetwork) as other:
         outbound, direct = QuietFleet(one, has_firewall=True), QuietFleet(other, has_firewall=False)
@@ -94,7 +86,7 @@ def cpu_of_drain_ms(nodes, victim):
 
 
 def measure_drain(table, rounds, soak_minutes):
-    if not can_run(table, "drain"):
+    if not traffic.can_run(table, "drain"):
         return
     with chaos.Chaos("busy", NODE_COUNT) as soaked, chaos.Chaos("busy", NODE_COUNT) as young:
         soaked.start()
