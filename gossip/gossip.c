@@ -11,7 +11,7 @@
 struct gossip *gossip_new(const struct gossip_options *options)
 {
     struct gossip *gossip = base_alloc(1, sizeof *gossip);
-    gossip->interval_ms = options->probe_interval_ms ? options->probe_interval_ms : GOSSIP_PROBE_INTERVAL_MS;
+    gossip->interval_ms = profile_interval_ms(options->profile);
     gossip->now_ms = gossip->started_ms = options->now_ms;
     gossip->wall_ms = options->wall_ms;
     random_init(&gossip->random, options->seed);

@@ -28,7 +28,6 @@
 struct gossip;
 
 enum {
-    GOSSIP_PROBE_INTERVAL_MS = 1000,
     GOSSIP_ROUND_MS = 200, // interval between gossip rounds
     GOSSIP_FAN_OUT = 3,    // members contacted per round
     // A node's alive record changes several times during startup, and every node must verify each version.
@@ -58,7 +57,7 @@ typedef bool gossip_pair_key(void *context, const struct node_id *peer, bool is_
 struct gossip_options {
     struct node_id self;
     uint8_t seed[RANDOM_SEED_SIZE]; // random seed for this process
-    uint64_t probe_interval_ms;     // 0 selects GOSSIP_PROBE_INTERVAL_MS
+    enum profile profile;
     uint64_t now_ms;
     int64_t wall_ms;
     gossip_pair_key *pair_key; // authenticates relayed acks; if NULL, none can be proven

@@ -89,7 +89,7 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     store_addresses(node, alive);
     memcpy(node->instance, alive->instance, sizeof node->instance);
     node->has_instance = true;
-    node->probe_interval_ms = alive->probe_interval_ms;
+    node->profile = alive->profile;
     node->slots = alive->slots;
     store_capacity(node, &alive->capacity);
     node->accepts_work = alive->accepts_work;

@@ -226,7 +226,7 @@ struct packet_fingerprint members_fingerprint(const struct members *members)
 
 uint64_t members_interval_ms(const struct members_node *node)
 {
-    return MIN_OF(node->probe_interval_ms, (uint32_t)MEMBERS_INTERVAL_MS_MAX);
+    return profile_interval_ms(node->profile);
 }
 
 bool members_next_address(const struct members_node *node, struct address *ret_address)

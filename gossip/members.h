@@ -31,8 +31,6 @@
 
 enum members_state { MEMBERS_ALIVE, MEMBERS_SUSPECT, MEMBERS_DEAD, MEMBERS_LEFT, MEMBERS_STATE_COUNT };
 
-enum { MEMBERS_INTERVAL_MS_MAX = 60000 }; // longer advertised probe intervals are clamped to this
-
 struct members_accusation {
     struct node_id accuser;
     struct buffer envelope; // owned
@@ -62,7 +60,7 @@ struct members_node {
     struct address *addresses; // owned
     size_t address_count;
     uint64_t moves; // number of times the member withdrew an advertised address
-    uint32_t probe_interval_ms;
+    enum profile profile;
     uint32_t slots;
     struct resources capacity; // owned
     bool accepts_work;
@@ -177,7 +175,7 @@ bool members_next_change(struct members *members, struct node_id *ret_id);
 // refute a suspicion, so that missing such a refutation does not cause a sync.
 struct packet_fingerprint members_fingerprint(const struct members *members);
 
-// Returns the member's advertised probe interval, capped at MEMBERS_INTERVAL_MS_MAX.
+// Returns the member's advertised probe interval.
 uint64_t members_interval_ms(const struct members_node *node);
 // Picks the address to send to: the one that last answered, else each known address in turn. Returns false if
 // there is none.

@@ -30,6 +30,10 @@ static const struct command_option AGENT[] = {
     {"http", "[ADDR:]PORT",
      .help = "serve the web page, the HTTP API and /metrics; on loopback unless an address is given"},
     {"http-name", "NAME", .help = "also accept HTTP requests for this host name", .is_repeatable = true},
+    {"profile", "NAME",
+     .help =
+         "lan, wan or metered: a slower profile saves traffic, but a failure of this node is noticed later",
+     .default_text = "lan"},
     {"metered", "IFACE",
      .help = "treat this network interface as metered, so that jobs with --when unmetered=yes wait",
      .is_repeatable = true},

@@ -69,6 +69,7 @@ static void boot(struct core *core, const struct event_boot *boot)
     for (size_t i = 0; i < self->capacity.count; i++)
         self->resources[i] = boot->capacity.items[i];
     dispatch_init(&core->schedule, boot->discipline);
+    self->profile = boot->profile;
     self->confined = boot->confined;
     self->features = features_of_build();
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);

@@ -117,6 +117,7 @@ struct event_boot {
     // The order in which this node starts queued runs, as text for discipline_parse(), or NULL for the fleet
     // default
     const char *discipline;
+    enum profile profile;
 };
 
 struct event {

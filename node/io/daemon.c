@@ -395,6 +395,7 @@ static void boot(struct daemon *daemon, uint64_t generation)
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->capacity = (struct resources){options->resources, options->resource_count};
     boot->discipline = options->discipline;
+    boot->profile = options->profile;
     boot->seeds = seeds;
     boot->seed_count = options->seed_count +
                        listen_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);

@@ -35,6 +35,8 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
 {
     if (strcmp(option, "--beacon") == 0)
         options->has_no_beacon = strcmp(text, "no") == 0;
+    else if (strcmp(option, "--profile") == 0)
+        return profile_parse(text, &options->profile);
     else if (strcmp(option, "--guests") == 0)
         options->has_guests = strcmp(text, "yes") == 0;
     else if (strcmp(option, "--http") == 0)

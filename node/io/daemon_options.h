@@ -4,12 +4,14 @@
 
 #include "node/io/http/http_auth.h"
 #include "node/io/listen_addresses.h"
+#include "proto/record/profile.h"
 #include "proto/record/resources.h"
 
 struct daemon_options {
     struct listen_config listen;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
+    enum profile profile;
     bool has_no_beacon;
     bool has_guests;     // true if other users may connect as unprivileged clients
     struct address http; // HTTP listen address, or all zero if HTTP is disabled

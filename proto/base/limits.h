@@ -104,15 +104,13 @@ enum {
     LIMIT_JOB_COUNT_MAX = 200000,
 };
 
-#define LIMIT_PERIOD_MS_MIN         1000LL                          // shortest `every` interval
-#define LIMIT_PERIOD_MS_MAX         (10LL * 366 * 24 * 3600 * 1000) // longest interval, time limit or window
-#define LIMIT_JITTER_MS_MAX         (24LL * 3600 * 1000)
-#define LIMIT_WALL_MS_MAX           4102444800000LL * 4 // latest valid time, in the year 2490
-#define LIMIT_PROBE_INTERVAL_MS_MIN 10
-#define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
-#define LIMIT_RUN_REQUEST_MS_MAX    (7LL * 24 * 3600 * 1000)  // longest validity of a run request
-#define LIMIT_ROLLOUT_MS_MAX        (30LL * 24 * 3600 * 1000) // longest wait of a rollout for an offline node
-#define LIMIT_EVENT_MS_MAX          (30LL * 24 * 3600 * 1000) // longest lifetime of an event
+#define LIMIT_PERIOD_MS_MIN      1000LL                          // shortest `every` interval
+#define LIMIT_PERIOD_MS_MAX      (10LL * 366 * 24 * 3600 * 1000) // longest interval, time limit or window
+#define LIMIT_JITTER_MS_MAX      (24LL * 3600 * 1000)
+#define LIMIT_WALL_MS_MAX        4102444800000LL * 4       // latest valid time, in the year 2490
+#define LIMIT_RUN_REQUEST_MS_MAX (7LL * 24 * 3600 * 1000)  // longest validity of a run request
+#define LIMIT_ROLLOUT_MS_MAX     (30LL * 24 * 3600 * 1000) // longest wait of a rollout for an offline node
+#define LIMIT_EVENT_MS_MAX       (30LL * 24 * 3600 * 1000) // longest lifetime of an event
 // How long after an edit the replaced version may start runs whose cause no operator has signed
 #define LIMIT_REPLACED_UNSIGNED_MS (24 * 3600 * 1000LL)
 #define LIMIT_STAMP_AHEAD_MS       60000LL // how far the timestamp of a new record may be ahead of our clock

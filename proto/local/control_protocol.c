@@ -113,6 +113,8 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_TEXT(40, struct control_member, clone_address, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(50, struct control_member, path, 0, CONTROL_PATH_UNREACHABLE),
     CODEC_TEXT(51, struct control_member, via, LIMIT_TEXT_SIZE_MAX),
+    CODEC_NUMBER(52, struct control_member, profile, 0, PROFILE_COUNT - 1),
+    CODEC_ANY(53, struct control_member, idle_bytes_per_day),
     CODEC_ANY(80, struct control_member, is_tcp_only),
     CODEC_ANY(81, struct control_member, lacks_zones),
     CODEC_ANY(430, struct control_member, is_worker),

@@ -199,6 +199,8 @@ struct control_member {
     const char *clone_address; // address of a second machine that has this node's key and runs no jobs, or ""
     enum control_path path;
     const char *via; // name of the relay for CONTROL_PATH_RELAYED, otherwise ""
+    enum profile profile;
+    uint64_t idle_bytes_per_day; // expected traffic while no job runs; set only for the local node
 };
 
 struct control_job {

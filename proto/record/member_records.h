@@ -9,6 +9,7 @@
 #include "proto/base/address.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/features.h"
+#include "proto/record/profile.h"
 #include "proto/record/resources.h"
 
 enum {
@@ -51,9 +52,9 @@ struct member_alive {
     uint8_t instance[16];
     uint64_t incarnation;
     const struct address *addresses;
-    size_t address_count;       // 1..LIMIT_ADDRESS_COUNT_MAX, each unicast with a port
-    uint32_t probe_interval_ms; // LIMIT_PROBE_INTERVAL_MS_MIN..MAX
-    uint32_t slots;             // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
+    size_t address_count; // 1..LIMIT_ADDRESS_COUNT_MAX, each unicast with a port
+    enum profile profile;
+    uint32_t slots; // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
     bool accepts_work;
     bool is_outbound_only; // other nodes cannot dial this node

@@ -119,6 +119,7 @@ void fleet_loaded(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
     struct gossip_options options = {.self = core->self.id,
+                                     .profile = core->self.profile,
                                      .now_ms = core->self.now_ms,
                                      .wall_ms = core->self.clock.system_ms,
                                      .pair_key = peers_pair_key,

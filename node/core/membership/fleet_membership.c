@@ -22,7 +22,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .incarnation = incarnation,
                                  .addresses = fleet->self->addresses,
                                  .address_count = fleet->self->address_count,
-                                 .probe_interval_ms = GOSSIP_PROBE_INTERVAL_MS,
+                                 .profile = fleet->self->profile,
                                  .slots = fleet->self->slots,
                                  .capacity = fleet->self->capacity,
                                  .accepts_work = fleet_takes_work(fleet),

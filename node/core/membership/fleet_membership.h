@@ -104,6 +104,8 @@ bool fleet_may_sleep(const struct fleet *fleet, const struct node_id *id);
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
 // Returns true if the node announces that it cannot be dialled (transport/reachability.h).
 bool fleet_is_outbound_only(const struct fleet *fleet, const struct node_id *id);
+// Returns the profile that the node last announced, or PROFILE_LAN if it has announced none.
+enum profile fleet_profile(const struct fleet *fleet, const struct node_id *id);
 // Returns the time since the node was last heard from or, if it is not alive, since it probably failed.
 uint64_t fleet_silent_ms(const struct fleet *fleet, const struct node_id *id);
 // Returns the error of the node's clock, as the node itself reports it

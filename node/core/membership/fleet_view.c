@@ -65,6 +65,14 @@ bool fleet_is_outbound_only(const struct fleet *fleet, const struct node_id *id)
     return member && member->is_outbound_only;
 }
 
+enum profile fleet_profile(const struct fleet *fleet, const struct node_id *id)
+{
+    if (node_id_equal(id, &fleet->self->id))
+        return fleet->self->profile;
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return member ? member->profile : PROFILE_LAN;
+}
+
 bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id)
 {
     if (node_id_equal(id, &fleet->self->id))
@@ -342,6 +350,7 @@ void fleet_show_member(const struct fleet *fleet, const struct directory_node *n
                                           .address = address,
                                           .labels = node->labels,
                                           .is_worker = node->is_worker,
+                                          .profile = fleet_profile(fleet, &node->id),
                                           .via = "",
                                           .version = ""};
     const struct members_node *member = gossip_find(fleet->gossip, &node->id);

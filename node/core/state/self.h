@@ -40,6 +40,7 @@ struct self {
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_SIZE];
     struct features features;
+    enum profile profile;
     bool drained;
     bool is_expelled;          // this node has learned that it was expelled
     uint16_t slots;            // number of processes that the runner can run at once; may be 0

@@ -189,7 +189,6 @@ static enum message_type forge_alive(const struct attacker_link *link, const cha
                                  .incarnation = random_below(1000),
                                  .addresses = &address,
                                  .address_count = 1,
-                                 .probe_interval_ms = LIMIT_PROBE_INTERVAL_MS_MIN,
                                  .slots = LIMIT_RUNNING_COUNT_MAX,
                                  .accepts_work = true,
                                  .clock_trusted = true,

@@ -352,6 +352,7 @@ void sim_node_start_network(struct sim_node *node)
                                         .built_ms = sim->start_wall_ms - BUILT_MS,
                                         .capacity = node->capacity,
                                         .discipline = node->discipline,
+                                        .profile = node->profile,
                                         .seeds = seeds,
                                         .seed_count = seed_count};
     memcpy(event.is.boot.datagram_secret, node->identity->datagram_secret.b,

@@ -45,6 +45,7 @@ struct sim_node {
     bool has_time_source;      // the clock is synchronized, as by NTP
     struct resources capacity; // borrowed; the agent's configured capacity
     const char *discipline;
+    enum profile profile; // takes effect at the next start
 
     // The network process.
     struct core *core; // owned; NULL if no process is running

@@ -245,7 +245,7 @@ static void suspect_is_probed_once_a_relay_is_known(void **state)
     const struct members_node *suspect = support_fleet_view(fleet, 1, 2);
     assert_int_equal(suspect->state, MEMBERS_SUSPECT);
     assert_false(fleet->nodes[1].gossip->members.routes.has_relay);
-    assert_in_range(suspect->timer.due_ms, 0, suspect->state_ms + GOSSIP_PROBE_INTERVAL_MS);
+    assert_in_range(suspect->timer.due_ms, 0, suspect->state_ms + profile_interval_ms(PROFILE_LAN));
     assert_stays_whole(fleet, 30000);
     support_fleet_free(fleet);
 }

@@ -214,7 +214,6 @@ struct node_id support_core_alive(struct support_core *core, uint8_t number, str
     const struct address address = {.ip = {192, 0, 2, number}, .ip_size = 4, .port = 5289};
     struct buffer body = {0}, envelope = {0};
     alive.generation = alive.generation ? alive.generation : 1;
-    alive.probe_interval_ms = GOSSIP_PROBE_INTERVAL_MS;
     strcpy(alive.version, "0.1.0");
     if (!alive.address_count) {
         alive.addresses = &address;

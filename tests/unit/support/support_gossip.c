@@ -140,7 +140,6 @@ void support_fleet_sign_alive(struct support_fleet *fleet, size_t i, uint64_t in
         .incarnation = incarnation,
         .addresses = &node->address,
         .address_count = 1,
-        .probe_interval_ms = 1000,
         .slots = 4,
         .accepts_work = node->takes_work,
         .clock_trusted = true,

@@ -211,7 +211,6 @@ static void member_body(enum envelope_kind kind, struct buffer *out)
                                  .incarnation = 5,
                                  .addresses = addresses,
                                  .address_count = COUNT_OF(addresses),
-                                 .probe_interval_ms = 1000,
                                  .slots = 8,
                                  .accepts_work = true,
                                  .clock_trusted = true,

@@ -79,7 +79,6 @@ void support_setup_add_alive(struct support_setup *setup, const char *address)
         .incarnation = 1,
         .addresses = &reached,
         .address_count = 1,
-        .probe_interval_ms = 1000,
         .version = "test",
     };
     member_alive_encode(&alive, &body);

@@ -19,7 +19,7 @@
 
 struct args {
     // Command line for the network process: each option is followed by its value.
-    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 4)];
+    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 5)];
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_SIZE + RESOURCES_TEXT_SIZE];
 };
@@ -113,6 +113,17 @@ static int add_discipline(const struct command_line *line, struct args *args)
     return COMMAND_DONE;
 }
 
+static int add_profile(const struct command_line *line, struct args *args)
+{
+    enum profile profile;
+    const char *text = command_line_find(line, "profile");
+    if (text && !profile_parse(text, &profile))
+        return print_usage("--profile %.60s: expected lan, wan or metered", text);
+    if (text)
+        add_option(args, "--profile", text);
+    return COMMAND_DONE;
+}
+
 static int read_addresses(const struct command_line *line, const char *option,
                           const char *hosts[LIMIT_ADDRESS_COUNT_MAX], size_t *ret_count)
 {
@@ -160,6 +171,7 @@ static int read_options(const struct command_line *line, struct args *args, stru
 {
     struct resolver_config *addresses = &options->addresses;
     RETURN_IF_ERROR(add_listen(line, args));
+    RETURN_IF_ERROR(add_profile(line, args));
     RETURN_IF_ERROR(add_http(line, args));
     RETURN_IF_ERROR(add_capacity(line, args));
     RETURN_IF_ERROR(add_discipline(line, args));

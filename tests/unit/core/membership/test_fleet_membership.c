@@ -169,7 +169,6 @@ static struct buffer alive_record(uint8_t signer_number, uint64_t incarnation)
     struct buffer body = {0}, envelope = {0};
     alive.generation = 1;
     alive.incarnation = incarnation;
-    alive.probe_interval_ms = GOSSIP_PROBE_INTERVAL_MS;
     alive.addresses = &address;
     alive.address_count = 1;
     strcpy(alive.version, "0.1.0");

@@ -28,7 +28,7 @@ static struct member_alive good_alive(void)
                                  .incarnation = 4,
                                  .addresses = addresses,
                                  .address_count = COUNT_OF(addresses),
-                                 .probe_interval_ms = 1000,
+                                 .profile = PROFILE_WAN,
                                  .slots = LIMIT_RUNNING_COUNT_MAX,
                                  .accepts_work = true,
                                  .clock_trusted = true,
@@ -53,7 +53,7 @@ static void alive_records_round_trip(void **state)
     assert_int_equal(decoded.address_count, COUNT_OF(addresses));
     for (size_t i = 0; i < COUNT_OF(addresses); i++)
         assert_true(address_equal(&decoded.addresses[i], &addresses[i]));
-    assert_true(decoded.probe_interval_ms == 1000 && decoded.slots == LIMIT_RUNNING_COUNT_MAX);
+    assert_true(decoded.profile == PROFILE_WAN && decoded.slots == LIMIT_RUNNING_COUNT_MAX);
     assert_true(decoded.accepts_work && decoded.clock_trusted && decoded.clock_synced);
     assert_true(hash_equal(&decoded.authority_head, &alive.authority_head));
     assert_int_equal(decoded.confined, MEMBER_CONFINED_FULL);
@@ -85,9 +85,7 @@ static void numbers_have_a_range(void **state)
     alive.generation = UINT64_MAX;
     assert_false(accepts_member_alive(&alive));
     alive = good_alive();
-    alive.probe_interval_ms = LIMIT_PROBE_INTERVAL_MS_MIN - 1;
-    assert_false(accepts_member_alive(&alive));
-    alive.probe_interval_ms = LIMIT_PROBE_INTERVAL_MS_MAX + 1;
+    alive.profile = PROFILE_COUNT;
     assert_false(accepts_member_alive(&alive));
     alive = good_alive();
     alive.slots++;
@@ -180,7 +178,7 @@ static void largest_alive_record_fits_in_a_rumor(void **state)
     alive.addresses = many;
     alive.address_count = COUNT_OF(many);
     alive.generation = alive.incarnation = alive.authority_number = INT64_MAX;
-    alive.probe_interval_ms = LIMIT_PROBE_INTERVAL_MS_MAX;
+    alive.profile = PROFILE_METERED;
     memset(alive.version, 'v', LIMIT_NAME_SIZE_MAX);
     memset(alive.zone_data, 'z', sizeof alive.zone_data - 1);
     memset(alive.zones.unknown, 1, sizeof alive.zones.unknown);
