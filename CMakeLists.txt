@@ -25,7 +25,8 @@ file(GLOB_RECURSE proto_sources CONFIGURE_DEPENDS proto/*.c)
 file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto)
 add_library(proto STATIC ${proto_sources})
 protobuf_c_library(proto_generated ${proto_messages})
-target_link_libraries(proto PUBLIC build_flags PkgConfig::sodium PRIVATE proto_generated PkgConfig::protobuf_c)
+target_link_libraries(proto PUBLIC build_flags PkgConfig::sodium
+    PRIVATE proto_generated PkgConfig::protobuf_c PkgConfig::zstd)
 
 file(GLOB_RECURSE crdt_sources CONFIGURE_DEPENDS crdt/*.c)
 add_library(crdt STATIC ${crdt_sources})
@@ -53,7 +54,7 @@ else()
 endif()
 set_source_files_properties(node/io/daemon.c PROPERTIES COMPILE_DEFINITIONS "KATYDID_BUILT_S=${built_s}")
 target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium
-    PRIVATE page PkgConfig::sqlite PkgConfig::zstd PkgConfig::jansson llhttp)
+    PRIVATE page PkgConfig::sqlite PkgConfig::jansson llhttp)
 
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS node/cli/*.c)
 add_library(cli STATIC ${cli_sources})

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec/protobuf_codec.h"
+#include "proto/record/body_compression.h"
 #include "proto/record/ledger_records.pb-c.h"
 #include "proto/record/step_values.h"
 
@@ -117,13 +118,17 @@ static int ledger_decode(const struct codec_record *record, struct bytes body, s
     return outcome;
 }
 
-// Defines the codec table for a list of `item`s, and its public decode and encode functions.
-#define LEDGER_LIST(item, ITEM)                                                                              \
+// Defines the codec table for a list of `item`s.
+#define LEDGER_LIST_TABLE(item, ITEM)                                                                        \
     static const struct codec_field ITEM##S_FIELDS[] = {CODEC_PARTS(                                         \
         1, struct ledger_list, items, count, LIMIT_LEDGER_ITEM_COUNT_MAX, struct ledger_##item, &ITEM)};     \
     static const struct codec_record ITEM##S = {CODEC_ROWS(ITEM##S_FIELDS, struct ledger_list),              \
                                                 .descriptor = &katydid__ledger__##item##s__descriptor,       \
-                                                .read = ledger_check_list};                                  \
+                                                .read = ledger_check_list}
+
+// Defines that table, and the list's public decode and encode functions.
+#define LEDGER_LIST(item, ITEM)                                                                              \
+    LEDGER_LIST_TABLE(item, ITEM);                                                                           \
     int ledger_##item##s_decode(struct bytes body, struct arena *arena, struct ledger_##item **ret_items,    \
                                 size_t *ret_count)                                                           \
     {                                                                                                        \
@@ -378,4 +383,21 @@ static const struct codec_field SEGMENT_FIELDS[] = {
 static const struct codec_record SEGMENT = {CODEC_ROWS(SEGMENT_FIELDS, struct ledger_segment),
                                             .read = ledger_check_segment};
 
-LEDGER_LIST(segment, SEGMENT);
+LEDGER_LIST_TABLE(segment, SEGMENT);
+
+int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                           size_t *ret_count)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    struct bytes plain;
+    if (!compression_unpack(body, &scratch, &plain))
+        return LEDGER_MALFORMED;
+    return ledger_decode(&SEGMENTS, plain, arena, ret_items, ret_count);
+}
+
+void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer plain = {0};
+    codec_encode(&SEGMENTS, &(struct ledger_list){(void *)(uintptr_t)items, count}, &plain);
+    compression_pack(buffer_view(&plain), out);
+}

@@ -27,6 +27,7 @@ ALLOWED = re.compile("|".join((
     r"(m|c|re)alloc|free|abort|__assert_fail|__stack_chk_fail",
     r"v?snprintf|__v?snprintf_chk|qsort|bsearch",
     r"protobuf_c_\w+",
+    r"ZSTD_((de)?compress|isError|getFrameContentSize|findFrameCompressedSize)",
     r"crypto_(?!\w*(_keypair|_keygen)$)\w+", "crypto_sign_seed_keypair",  # deterministic: the seed is an argument
     r"sodium_(memzero|memcmp|is_zero|increment|add|sub|compare|bin2hex|hex2bin|bin2base64|pad|unpad)",
     r"__(popcount|clz|ctz|udiv|umod|div|mod|mul|mulo)[dt]i[234]",  # compiler runtime arithmetic

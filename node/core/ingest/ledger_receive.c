@@ -22,6 +22,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
+#include "proto/record/body_compression.h"
 #include "proto/record/signed_envelope.h"
 
 // Checks the record's signature unless the same bytes were verified before. Sets *ret_id if it is valid.
@@ -162,6 +163,16 @@ bool ledger_receive_screen(struct ingest *ingest, const struct node_id *from, st
     return !screening.is_refused;
 }
 
+// Returns the size that counts towards a worker's rate limit. Output counts uncompressed, because a record of
+// 200 bytes can take as much work to read as one of 64 KiB.
+static size_t metered_size(struct bytes record)
+{
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope))
+        return record.size;
+    return MAX_OF(record.size, ENVELOPE_HEADER_SIZE + compression_plain_size(envelope.body));
+}
+
 // Returns false for a record that is neither applied, stored nor acknowledged, because of a worker. An honest
 // worker sends it again, so the order in which an edit and a result arrive does not matter.
 static bool is_admitted(struct ingest *ingest, const struct node_id *from, struct bytes record)
@@ -169,8 +180,8 @@ static bool is_admitted(struct ingest *ingest, const struct node_id *from, struc
     const bool is_metered =
         !node_id_equal(from, &ingest->self->id) && record.size &&
         worker_rule_from(ingest->fleet, from, WORKER_MESSAGE, MESSAGE_STORE) != WORKER_ALLOWED;
-    return (!is_metered ||
-            worker_is_within_rate(ingest->fleet, from, record.data[0] == ENVELOPE_SEGMENT, record.size)) &&
+    return (!is_metered || worker_is_within_rate(ingest->fleet, from, record.data[0] == ENVELOPE_SEGMENT,
+                                                 metered_size(record))) &&
            ledger_receive_screen(ingest, from, record);
 }
 

@@ -112,6 +112,8 @@ bool reply_queue_add_row(struct reply_queue *queue, uint64_t query, const struct
     else
         copy_row(entry);
     entry->size_bytes = sizeof *entry + (record ? row->envelope.size : entry->memory.size);
+    if (record && row->kind == EVENT_ROW_SEGMENT)
+        entry->size_bytes += record->arena.used; // the decompressed output
     uv_mutex_lock(&queue->lock);
     while (!queue->closing &&
            (queue->count >= REPLY_QUEUE_COUNT_MAX || queue->bytes >= REPLY_QUEUE_BYTES_MAX))

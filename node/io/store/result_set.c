@@ -1,7 +1,6 @@
 #include "node/io/store/result_set.h"
 
 #include <stdlib.h>
-#include <zstd.h>
 
 static int compare_references(const void *a, const void *b)
 {
@@ -20,32 +19,19 @@ int result_set_gather(struct result_set *set, sqlite3_stmt *statement)
     return outcome;
 }
 
-bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out)
-{
-    if (size > LIMIT_RECORD_SIZE_MAX)
-        return false;
-    GROW(out->data, size, out->capacity);
-    out->size = ZSTD_decompress(out->data, size, packed.data, packed.size) == size ? size : 0;
-    return out->size;
-}
-
 // Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
 static int fetch(struct result_set *set, int64_t ledger, struct decoded_record **ret_packet)
 {
     int outcome;
-    sqlite3_stmt *statement =
-        database_prepare(set->database, "SELECT id, size, envelope FROM ledger WHERE row = ?1",
-                         SQL_VALUES(SQL_NUMBER(ledger)));
+    sqlite3_stmt *statement = database_prepare(
+        set->database, "SELECT id, envelope FROM ledger WHERE row = ?1", SQL_VALUES(SQL_NUMBER(ledger)));
     if (!database_next(set->database, statement, &outcome))
         return outcome;
     struct hash id = {0};
     CLEANUP(buffer_deinit) struct buffer envelope = {0};
-    size_t size = (size_t)sqlite3_column_int64(statement, 1);
-    struct bytes stored = database_column_bytes(statement, 2);
+    struct bytes stored = database_column_bytes(statement, 1);
     bool ok = database_column_id(statement, 0, id.b, sizeof id.b);
-    if (ok && size)
-        ok = result_set_unpack(stored, size, &envelope);
-    else if (ok)
+    if (ok)
         buffer_add(&envelope, stored.data, stored.size);
     sqlite3_reset(statement);
     *ret_packet = ok ? decoded_record_new(&envelope, &id) : NULL;

@@ -28,9 +28,6 @@ struct result_set {
     bool stopped;        // the row callback returned false, which ends the query
 };
 
-// Decompresses a stored envelope of `size` bytes into `out`. Returns false if it is corrupt.
-bool result_set_unpack(struct bytes packed, size_t size, struct buffer *out);
-
 // Runs a statement and collects the references in its first two columns (ledger, position).
 int result_set_gather(struct result_set *set, sqlite3_stmt *statement) WARN_UNUSED;
 void result_set_emit(struct result_set *set, const struct event_row *row, struct decoded_record *record);

@@ -1,15 +1,11 @@
 #include "node/io/store/row_writer.h"
 
 #include <stdlib.h>
-#include <zstd.h>
 
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/job_records.h"
-#include "node/io/store/result_set.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
-
-enum { PACK_LEVEL = 1 };
 
 // The columns of a claim, result or skip record.
 struct item {
@@ -135,20 +131,9 @@ static int add_entry(struct database *database, const struct decoded_record *rec
 // Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
 static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
-    struct bytes envelope = record->envelope.raw;
-    size_t bound = ZSTD_compressBound(envelope.size);
-    AUTO_FREE uint8_t *packed = NULL;
-    size_t packed_size = 0;
-    if (record->envelope.kind == ENVELOPE_SEGMENT) {
-        packed = base_alloc(bound, 1);
-        packed_size = ZSTD_compress(packed, bound, envelope.data, envelope.size, PACK_LEVEL);
-    }
-    bool is_packed = packed && !ZSTD_isError(packed_size) && packed_size < envelope.size;
     int outcome = database_run(
-        database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, ?2, ?3, ?4)",
-        SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind),
-                   SQL_NUMBER(is_packed ? envelope.size : 0),
-                   SQL_BYTES(is_packed ? bytes_of(packed, packed_size) : envelope)));
+        database, "INSERT OR IGNORE INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",
+        SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind), SQL_BYTES(record->envelope.raw)));
     if (!outcome)
         *ret_ledger =
             sqlite3_changes(database->connection) ? sqlite3_last_insert_rowid(database->connection) : 0;
@@ -297,29 +282,25 @@ static int undo(struct database *database, const struct effect_write *write)
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
 
-// SQL function signer_of(envelope, size): returns the record's signer, or NULL if the record is unreadable.
+// SQL function signer_of(envelope): returns the record's signer, or NULL if the record is unreadable.
 static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
 {
-    CLEANUP(buffer_deinit) struct buffer unpacked = {0};
     struct envelope envelope;
     const void *data = sqlite3_value_blob(values[0]);
     struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
-    size_t size = (size_t)sqlite3_value_int64(values[1]);
     (void)count;
-    if (size && result_set_unpack(record, size, &unpacked))
-        record = buffer_view(&unpacked);
     if (envelope_parse(record, &envelope) == 0)
         sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
 }
 
-#define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope, size) = ?1) "
+#define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope) = ?1) "
 
 static int purge(struct database *database, const struct node_id *signer)
 {
     static const char *const statements[] = {
         "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
         "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
-    int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
+    int result = sqlite3_create_function(database->connection, "signer_of", 1, SQLITE_UTF8, NULL, signer_of,
                                          NULL, NULL);
     // SQLITE_BUSY means that the SQL function is already registered, which is not an error.
     int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result);

@@ -11,7 +11,7 @@ static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
 
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 
-enum { VERSION = 8 };
+enum { VERSION = 9 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -23,7 +23,7 @@ static const char TABLES[] =
     "CREATE INDEX record_order ON record (kind, number);"
 
     "CREATE TABLE ledger (row INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, kind INTEGER NOT NULL,"
-    " size INTEGER NOT NULL, envelope BLOB NOT NULL);"
+    " envelope BLOB NOT NULL);"
     "CREATE INDEX ledger_cursor ON ledger (kind) WHERE kind = 68;"
 
     // `first` and `last` are the due times covered. For manual and event-triggered runs, both are the time of

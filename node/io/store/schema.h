@@ -5,7 +5,7 @@
 //
 // The tables hold:
 //     record      signed authority, node, job and custom-event records
-//     ledger      signed ledger records (0x40-0x45); for a zstd-compressed one, `size` is its full size
+//     ledger      signed ledger records (0x40-0x45)
 //     item        searchable columns of each claim, result or skip record in a ledger record
 //     incomplete  ledger records that lost items here after a clock jump; other nodes may still have them
 //     cursor      how far each trigger has been scheduled, according to each signer's latest records

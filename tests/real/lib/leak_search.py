@@ -25,7 +25,7 @@ def forms_of(value):
 
 
 def decompressed(content):
-    """Yields the content of each Zstandard frame within `content`. The store compresses output."""
+    """Yields the content of each Zstandard frame within `content`. Output records are compressed."""
     zstd, out = ctypes.CDLL("libzstd.so.1"), None
     zstd.ZSTD_findFrameCompressedSize.restype = zstd.ZSTD_decompress.restype = ctypes.c_ssize_t  # errors are negative
     for match in re.finditer(re.escape(ZSTD_MAGIC), content):

@@ -23,7 +23,7 @@ class Past:
     def add(self, kind, signer, message, **columns):
         body = field(1, field(1, field(1, columns["job"].encode()) + field(2, 1) + field(3, 1) + field(6, columns["first"])) + message)
         envelope = bytes([kind, 1]) + bytes.fromhex(signer) + bytes(64) + struct.pack("<I", len(body)) + body
-        row = self.store.execute("INSERT INTO ledger (id, kind, size, envelope) VALUES (?, ?, 0, ?)",
+        row = self.store.execute("INSERT INTO ledger (id, kind, envelope) VALUES (?, ?, ?)",
                                  (hashlib.sha256(envelope).digest(), kind, envelope)).lastrowid
         self.store.execute("INSERT INTO item VALUES (:row, 0, :kind, :job, 1, 1, 0, x'', NULL, :first, :last, :count, :step, "
                            ":run, :status, :last)", {"row": row, "kind": kind, **columns})

@@ -282,5 +282,5 @@ size_t __wrap_ZSTD_compress(void *out, size_t capacity, const void *data, size_t
     (void)data;
     (void)size;
     (void)level;
-    return SIZE_MAX; // on error, the store keeps the log uncompressed
+    return SIZE_MAX; // on error, the record stays uncompressed
 }

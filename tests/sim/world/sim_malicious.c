@@ -42,9 +42,9 @@ void sim_malicious_takeover(struct sim_node *attacker, const struct sim_node *to
 // then ignores it as already known and keeps behaving normally.
 static void store_placeholder(struct database *database, const struct hash *record, struct bytes envelope)
 {
-    const int outcome = database_run(
-        database, "INSERT OR IGNORE INTO ledger (id, kind, size, envelope) VALUES (?1, 0, 0, ?2)",
-        SQL_VALUES(SQL_HASH(*record), SQL_BYTES(envelope)));
+    const int outcome =
+        database_run(database, "INSERT OR IGNORE INTO ledger (id, kind, envelope) VALUES (?1, 0, ?2)",
+                     SQL_VALUES(SQL_HASH(*record), SQL_BYTES(envelope)));
     assert(outcome == 0);
 }
 

@@ -93,7 +93,7 @@ static uint64_t record_count(const struct sim_node *node)
 
 static uint64_t record_bytes(const struct sim_node *node)
 {
-    return number_on_disk(node, "SELECT SUM(MAX(size, LENGTH(envelope))) FROM ledger");
+    return number_on_disk(node, "SELECT SUM(LENGTH(envelope)) FROM ledger");
 }
 
 // Counts the due times, older than `age_ms`, that the node has in memory without an outcome.
