@@ -37,8 +37,11 @@ struct address sim_firewall_public_address(const struct sim_node *node)
 {
     if (!sim_firewall_is_nat(node))
         return node->identity->address;
-    return (struct address){
-        .ip = {203, 0, 113, (uint8_t)(node->index + 1)}, .ip_size = 4, .port = node->identity->address.port};
+    struct address address = sim_fleet_address(node->index, 0);
+    address.ip[0] = 203;
+    address.ip[2] = 113;
+    address.port = node->identity->address.port;
+    return address;
 }
 
 static uint16_t next_port(struct sim_firewall *firewall)

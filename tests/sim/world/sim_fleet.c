@@ -9,6 +9,7 @@
 #include <string.h>
 
 enum { TRUST_RECORDS = 2, PORT = 5289 };
+enum { SUBNETS = 4 }; // values of the second address byte that each block of 256 machines uses
 
 static struct record_id sign(struct sim_fleet *fleet, const struct envelope_signer *signer,
                              enum envelope_kind kind, struct buffer *body)
@@ -36,13 +37,36 @@ static void sign_authority(struct sim_fleet *fleet)
     support_fleet_deinit(&made);
 }
 
+// Returns the keys of node `number`. The first 246 are those of support_signer().
+static struct envelope_signer signer_of(const struct sim_fleet *fleet, size_t number)
+{
+    struct envelope_signer signer = {.fleet = fleet->id};
+    uint8_t seed[32];
+    memset(seed, (uint8_t)(SIM_FLEET_FIRST_SEED + number), sizeof seed);
+    seed[0] ^= (uint8_t)((SIM_FLEET_FIRST_SEED + number) >> 8);
+    envelope_keypair(seed, &signer.key, &signer.secret);
+    return signer;
+}
+
+struct address sim_fleet_address(size_t machine, uint64_t moves)
+{
+    const uint64_t subnet = (machine + 1) / 256 * SUBNETS + (moves ? 1 + moves / 256 : 0);
+    return (struct address){
+        .ip = {10, (uint8_t)subnet, (uint8_t)moves, (uint8_t)(machine + 1)}, .ip_size = 4, .port = PORT};
+}
+
+size_t sim_fleet_index_at(const struct address *address)
+{
+    return MAX_OF((size_t)address->ip[1] / SUBNETS * 256 + address->ip[3], (size_t)1) - 1;
+}
+
 void sim_fleet_identify(struct sim_fleet *fleet, size_t machine, size_t number)
 {
     struct sim_identity *identity = &fleet->identities[machine];
     struct hasher hasher;
     identity->number = number;
     snprintf(identity->name, sizeof identity->name, "n%zu", number + 1);
-    identity->signer = support_signer(&fleet->id, (uint8_t)(SIM_FLEET_FIRST_SEED + number));
+    identity->signer = signer_of(fleet, number);
     identity->id = node_id_of(&identity->signer.key);
     hasher_start(&hasher, "sim datagram secret");
     hasher_add_u64(&hasher, number);
@@ -54,7 +78,7 @@ static void make_identity(struct sim_fleet *fleet, size_t index)
 {
     struct sim_identity *identity = &fleet->identities[index];
     sim_fleet_identify(fleet, index, index);
-    identity->address = (struct address){.ip = {10, 0, 0, (uint8_t)(index + 1)}, .ip_size = 4, .port = PORT};
+    identity->address = sim_fleet_address(index, 0);
     identity->first_address = identity->address;
 }
 
@@ -85,8 +109,8 @@ static void sign_node(struct sim_fleet *fleet, size_t index)
 void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t at_ms,
                             struct sim_record out[2])
 {
-    const struct envelope_signer first = support_signer(&fleet->id, SIM_FLEET_FIRST_SEED);
-    const struct envelope_signer joiner = support_signer(&fleet->id, (uint8_t)(SIM_FLEET_FIRST_SEED + node));
+    const struct envelope_signer first = signer_of(fleet, 0);
+    const struct envelope_signer joiner = signer_of(fleet, node);
     const struct public_key key = joiner.key; // also serves as the token's key
     struct label labels[] = {{"all", "yes"}, {"number", ""}};
     snprintf(labels[1].value, sizeof labels[1].value, "%zu", node + 1);
@@ -114,7 +138,7 @@ void sim_fleet_sign_joining(const struct sim_fleet *fleet, size_t node, int64_t 
 
 struct sim_fleet *sim_fleet_new(size_t node_count)
 {
-    assert(node_count >= 1 && node_count <= 200);
+    assert(node_count >= 1 && node_count < LIMIT_MEMBER_COUNT_MAX);
     struct sim_fleet *fleet = base_alloc(1, sizeof *fleet);
     fleet->node_count = fleet->first_late = node_count;
     fleet->identities = base_alloc(node_count, sizeof *fleet->identities);

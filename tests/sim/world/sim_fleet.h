@@ -56,6 +56,10 @@ bool sim_fleet_is_known(const struct sim_fleet *fleet, size_t record, size_t nod
 // Gives a machine the identity of node `number`. The machine keeps its address.
 void sim_fleet_identify(struct sim_fleet *fleet, size_t machine, size_t number);
 
+// Returns the address of a machine after `moves` address changes. The first machine starts at 10.0.0.1.
+struct address sim_fleet_address(size_t machine, uint64_t moves);
+size_t sim_fleet_index_at(const struct address *address); // the inverse; arbitrary for other addresses
+
 struct sim_fleet *sim_fleet_new(size_t node_count) WARN_UNUSED;
 void sim_fleet_free(struct sim_fleet *fleet);
 

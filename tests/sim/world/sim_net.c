@@ -1,6 +1,7 @@
 #include "tests/sim/world/sim_net.h"
 
 #include "node/io/tcp.h"
+#include "proto/base/sorted_array.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_node.h"
 
@@ -31,7 +32,6 @@ struct wire {
 
 // A connection between two nodes. End 0 is the end that opened it.
 struct sim_stream {
-    struct sim_stream *next;
     struct sim_node *nodes[2];
     uint64_t numbers[2]; // each node's number for the stream; 0 for end 1 until accepted
     uint64_t processes[2];
@@ -54,6 +54,7 @@ struct sim_net *sim_net_new(size_t node_count)
     net->cuts = base_alloc(node_count * node_count, sizeof *net->cuts);
     net->blocks = base_alloc(node_count * node_count, sizeof *net->blocks);
     net->tcp_blocks = base_alloc(node_count, sizeof *net->tcp_blocks);
+    net->of_node = base_alloc(node_count, sizeof *net->of_node);
     return net;
 }
 
@@ -66,11 +67,13 @@ static void stream_free(struct sim_stream *stream)
 
 void sim_net_free(struct sim_net *net)
 {
-    while (net->streams) {
-        struct sim_stream *stream = net->streams;
-        net->streams = stream->next;
-        stream_free(stream);
-    }
+    for (size_t i = 0; i < net->streams.count; i++)
+        if (net->streams.items[i])
+            stream_free(net->streams.items[i]);
+    for (size_t i = 0; i < net->node_count; i++)
+        free(net->of_node[i].items);
+    free(net->streams.items);
+    free(net->of_node);
     free(net->cuts);
     free(net->blocks);
     free(net->tcp_blocks);
@@ -103,11 +106,13 @@ bool sim_net_can_dial(const struct sim *sim, size_t from, size_t to)
 // Returns the machine that has this IP address, or whose NAT router has it. Ignores the port.
 static struct sim_node *node_at(const struct sim *sim, const struct address *address)
 {
+    const size_t likely = sim_fleet_index_at(address);
     for (size_t i = 0; i < sim->node_count; i++) {
-        struct address known = sim_firewall_public_address(sim->nodes[i]);
+        struct sim_node *node = sim->nodes[(likely + i) % sim->node_count];
+        struct address known = sim_firewall_public_address(node);
         known.port = address->port;
         if (address_equal(&known, address))
-            return sim->nodes[i];
+            return node;
     }
     return NULL;
 }
@@ -172,7 +177,9 @@ static int end_of(const struct sim_stream *stream, const struct sim_node *node, 
 
 static struct sim_stream *find(const struct sim_node *node, uint64_t number, int *ret_end)
 {
-    for (struct sim_stream *stream = node->sim->net->streams; stream; stream = stream->next) {
+    const struct sim_streams *streams = &node->sim->net->of_node[node->index];
+    for (size_t i = streams->count; i-- > 0;) {
+        struct sim_stream *stream = streams->items[i];
         int end = end_of(stream, node, number);
         if (end < 0)
             continue;
@@ -182,18 +189,41 @@ static struct sim_stream *find(const struct sim_node *node, uint64_t number, int
     return NULL;
 }
 
+// Returns whether the node's process can have one more connection, as end `new_end`. Counts a refusal.
+static bool has_socket(const struct sim_node *node, int new_end)
+{
+    const struct sim_streams *streams = &node->sim->net->of_node[node->index];
+    size_t counts[2] = {0};
+    for (size_t i = 0; i < streams->count; i++)
+        for (int end = 0; end < 2; end++)
+            counts[end] += streams->items[i]->nodes[end] == node && streams->items[i]->is_open[end];
+    const bool is_free = counts[0] + counts[1] < LIMIT_STREAM_COUNT_MAX &&
+                         (!new_end || counts[1] < LIMIT_ACCEPTED_STREAM_COUNT_MAX);
+    node->sim->net->refused_count += !is_free;
+    return is_free;
+}
+
+static void add_to(struct sim_streams *streams, struct sim_stream *stream)
+{
+    *APPEND(streams->items, streams->count, streams->capacity) = stream;
+}
+
+static void remove_from(struct sim_streams *streams, const struct sim_stream *stream)
+{
+    for (size_t i = streams->count; i-- > 0;)
+        if (streams->items[i] == stream)
+            SORTED_REMOVE(streams->items, streams->count, i);
+}
+
 static void free_if_closed(struct sim *sim, struct sim_stream *stream)
 {
     if (stream->is_open[0] || stream->is_open[1] || stream->wires[0].is_waiting ||
         stream->wires[1].is_waiting)
         return;
-    for (struct sim_stream **at = &sim->net->streams; *at; at = &(*at)->next) {
-        if (*at != stream)
-            continue;
-        *at = stream->next;
-        stream_free(stream);
-        return;
-    }
+    for (int end = 0; end < 2; end++)
+        remove_from(&sim->net->of_node[stream->nodes[end]->index], stream);
+    sim->net->streams.items[stream->number / 2] = NULL;
+    stream_free(stream);
 }
 
 static bool is_same_process(const struct sim_stream *stream, int end)
@@ -225,10 +255,7 @@ static void close_end(struct sim_stream *stream, int end, uint64_t delay_ms)
 
 static struct sim_stream *find_number(const struct sim *sim, uint64_t number)
 {
-    struct sim_stream *stream = sim->net->streams;
-    while (stream && stream->number != number)
-        stream = stream->next;
-    return stream;
+    return sim->net->streams.items[number / 2];
 }
 
 static void fail_to_connect(struct sim *sim, void *context, uint64_t number)
@@ -277,6 +304,11 @@ static void check_keep_alive(struct sim *sim, void *context, uint64_t number)
 static void accept_stream(struct sim *sim, struct sim_stream *stream)
 {
     uint64_t delay_ms = latency_ms(sim);
+    if (!has_socket(stream->nodes[1], 1)) { // the kernel completes the handshake, and the process hangs up
+        post(stream, 0, 2 * delay_ms, (struct event){.kind = EVENT_STREAM_OPENED}, (struct bytes){0});
+        sim_after(sim, 2 * delay_ms, fail_to_connect, NULL, stream->number);
+        return;
+    }
     stream->numbers[1] = stream->number;
     stream->processes[1] = stream->nodes[1]->process;
     stream->is_open[1] = true;
@@ -334,8 +366,7 @@ void sim_net_open(struct sim_node *from, uint64_t number, const struct address *
     struct sim *sim = from->sim;
     struct sim_node *node = node_at(sim, to);
     struct sim_stream *stream = base_alloc(1, sizeof *stream);
-    stream->next = sim->net->streams;
-    sim->net->streams = stream;
+    const bool can_dial = has_socket(from, 0);
     stream->number = sim->net->accepted += 2;
     stream->nodes[0] = from;
     stream->nodes[1] = node ? node : from;
@@ -347,7 +378,16 @@ void sim_net_open(struct sim_node *from, uint64_t number, const struct address *
     stream->source = sim_firewall_connect(from);
     stream->target = *to;
     stream->opened_ms = sim->now_ms;
-    send_syn(sim, NULL, stream->number);
+    while (sim->net->streams.count < stream->number / 2)
+        add_to(&sim->net->streams, NULL);
+    add_to(&sim->net->streams, stream);
+    add_to(&sim->net->of_node[from->index], stream);
+    if (stream->nodes[1] != from)
+        add_to(&sim->net->of_node[stream->nodes[1]->index], stream);
+    if (can_dial)
+        send_syn(sim, NULL, stream->number);
+    else
+        fail_to_connect(sim, NULL, stream->number);
 }
 
 static void retransmit(struct sim *sim, void *context, uint64_t number);
@@ -481,8 +521,9 @@ void sim_net_close(struct sim_node *from, uint64_t number)
 void sim_net_end_process(struct sim_node *node, bool host_stays_up)
 {
     struct sim *sim = node->sim;
-    for (struct sim_stream *stream = sim->net->streams, *next; stream; stream = next) {
-        next = stream->next;
+    const struct sim_streams *streams = &sim->net->of_node[node->index];
+    for (size_t i = streams->count; i-- > 0;) {
+        struct sim_stream *stream = streams->items[i];
         for (int end = 0; end < 2; end++) {
             if (stream->nodes[end] != node || !stream->is_open[end] || is_same_process(stream, end))
                 continue;

@@ -2,7 +2,8 @@
 //
 // A cut is a one-way partition: nothing from `from` reaches `to`. A stream is reliable and ordered, like TCP.
 // Data sent during a cut is retransmitted after it heals, or the sender's end times out. When a process is
-// killed, its peers see their streams close. After a power cut they see nothing.
+// killed, its peers see their streams close. After a power cut they see nothing. A process has as
+// many sockets as a real one (node/io/tcp.h): beyond that a dial fails, and an incoming connection is closed.
 //
 // A bad mobile link without UDP is sim_net_block_udp() and `segment_loss = 300`. For nodes that can only dial
 // out, see sim_firewall.h.
@@ -16,6 +17,11 @@ struct sim;
 struct sim_node;
 struct sim_stream;
 
+struct sim_streams {
+    struct sim_stream **items;
+    size_t count, capacity;
+};
+
 struct sim_net {
     size_t node_count;
     uint64_t min_ms, max_ms;    // range of one-way latency
@@ -23,13 +29,15 @@ struct sim_net {
     // TCP loss rate per mille. A lost segment is resent after 200 ms and a lost SYN after 1 s, doubling each
     // time, and later data waits behind it.
     unsigned segment_loss;
-    bool *tcp_blocks;           // owned; [node]
-    bool *cuts;                 // owned; [from * node_count + to]
-    bool *blocks;               // owned; like `cuts`, for datagrams only
-    size_t datagram_max;        // larger datagrams are silently dropped
-    struct sim_stream *streams; // owned; linked list
-    uint64_t accepted;          // last number given to an accepted stream; always even
-    uint64_t broadcast_count;   // number of broadcast datagrams
+    bool *tcp_blocks;            // owned; [node]
+    bool *cuts;                  // owned; [from * node_count + to]
+    bool *blocks;                // owned; like `cuts`, for datagrams only
+    size_t datagram_max;         // larger datagrams are silently dropped
+    struct sim_streams streams;  // owned; [stream number / 2], NULL once closed
+    struct sim_streams *of_node; // owned; [node]: the streams that have an end there, oldest first
+    uint64_t refused_count;      // connections that failed because one end had no free socket
+    uint64_t accepted;           // last number given to an accepted stream; always even
+    uint64_t broadcast_count;    // number of broadcast datagrams
     uint64_t datagram_count, datagram_bytes, stream_count, stream_bytes;
 };
 

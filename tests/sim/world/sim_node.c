@@ -333,7 +333,7 @@ static void report_time_source(struct sim_node *node)
 void sim_node_start_network(struct sim_node *node)
 {
     struct sim *sim = node->sim;
-    struct address seeds[200];
+    AUTO_FREE struct address *seeds = base_alloc(sim->node_count, sizeof *seeds);
     size_t seed_count = 0;
     node->generation = sim_disk_next_generation(&node->disk, (uint32_t)(node->index << 12 | node->process));
     for (size_t i = 0; i < sim->node_count; i++)
@@ -599,8 +599,7 @@ void sim_node_move(struct sim_node *node)
     struct event event = {.kind = EVENT_ADDRESSES};
     sim_check_disturbed(sim);
     node->moves++;
-    address->ip[1] = (uint8_t)(1 + node->moves / 256);
-    address->ip[2] = (uint8_t)(node->moves % 256);
+    *address = sim_fleet_address(node->index, node->moves);
     sim_log(sim, "%s: address is now 10.%d.%d.%d", node->identity->name, address->ip[1], address->ip[2],
             address->ip[3]);
     event.is.addresses.items = address;
