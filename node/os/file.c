@@ -62,11 +62,38 @@ void file_close_fd(int *fd)
     *fd = -1;
 }
 
-void file_close_from(int first)
+// Disables the sanitizers, which do not know the stack of a child created by clone(2).
+#define ON_ANY_STACK __attribute__((no_sanitize("address", "undefined")))
+
+// Closes the descriptors in the range that /proc lists as open. Returns false if the list cannot be read.
+ON_ANY_STACK static bool close_listed(int first, int last)
 {
-    if (syscall(SYS_close_range, (unsigned)first, ~0u, 0u) != 0)
-        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > first;)
-            close((int)fd);
+    _Alignas(struct file_dirent) char memory[1024];
+    const int folder = (int)syscall(SYS_openat, AT_FDCWD, "/proc/self/fd", O_RDONLY | O_DIRECTORY);
+    if (folder < 0)
+        return false;
+    long size;
+    while ((size = syscall(SYS_getdents64, folder, memory, sizeof memory)) > 0)
+        for (long at = 0; at < size;) {
+            const struct file_dirent *entry = (const void *)(memory + at);
+            int fd = 0;
+            at += entry->size; // NOLINT(clang-analyzer-core.uninitialized.Assign): the kernel wrote it
+            for (const char *digit = entry->name; *digit >= '0'; digit++)
+                fd = fd * 10 + (*digit - '0');
+            if (entry->name[0] != '.' && fd != folder && fd >= first && fd <= last)
+                syscall(SYS_close, fd);
+        }
+    syscall(SYS_close, folder);
+    return size == 0;
+}
+
+ON_ANY_STACK void file_close_range(int first, int last)
+{
+    enum { FD_COUNT_MAX = 1 << 20 }; // the kernel's default for fs.nr_open
+    if (first > last || syscall(SYS_close_range, first, last, 0) == 0 || close_listed(first, last))
+        return;
+    for (int fd = first; fd <= last && fd < FD_COUNT_MAX; fd++)
+        syscall(SYS_close, fd);
 }
 
 int file_open_memfd(struct bytes content, bool survives_exec)

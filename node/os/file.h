@@ -2,9 +2,18 @@
 #ifndef NODE_OS_FILE_H
 #define NODE_OS_FILE_H
 
+#include <limits.h>
 #include <sys/types.h>
 
 #include "proto/base/bytes.h"
+
+// A directory entry as getdents64(2) returns it, for code that must not allocate and so cannot use opendir.
+struct file_dirent {
+    uint64_t inode, offset;
+    uint16_t size; // bytes up to the next entry
+    uint8_t type;  // DT_*
+    char name[];
+};
 
 // Appends the rest of the file to `out`. Stops without an error once `out` exceeds `size_max`.
 int file_read(int file, size_t size_max, struct buffer *out);
@@ -15,8 +24,10 @@ char *file_read_text(int directory, const char *path, int flags, char *out, size
 int file_write(int file, struct bytes content) WARN_UNUSED; // writes all bytes, retrying short writes
 // Returns true if `name` exists in `directory`. Does not follow symbolic links.
 bool file_exists(int directory, const char *name);
-void file_close_fd(int *fd);     // closes `*fd` unless it is -1, and sets it to -1
-void file_close_from(int first); // closes every descriptor from `first` upwards
+void file_close_fd(int *fd); // closes `*fd` unless it is -1, and sets it to -1
+// Closes the descriptors from `first` to `last` (INT_MAX for all), also on kernels before 5.9, which lack
+// close_range(2). Makes only raw system calls, so a child may use it between fork and exec.
+void file_close_range(int first, int last);
 
 // Creates a memfd with `content`, positioned at offset 0. Returns its descriptor, or -1 with errno set.
 int file_open_memfd(struct bytes content, bool survives_exec) WARN_UNUSED;

@@ -38,6 +38,8 @@ void memory_trim(void)
 static int release_code(struct dl_phdr_info *program, size_t size, void *context)
 {
     (void)size, (void)context;
+    if (madvise(NULL, 0, MADV_WIPEONFORK) != 0) // Linux before 4.14 cannot tell the two kinds of memory apart
+        return 1;
     const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
     // Go through the segments backwards, because the first one contains the program headers being read.
     for (size_t i = program->dlpi_phnum; i-- > 0;) {

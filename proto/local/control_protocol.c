@@ -79,6 +79,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_TEXTS(25, struct control_status, listen, listen_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXTS(26, struct control_status, problems, problem_count, CONTROL_NAME_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(27, struct control_status, confinement_missing, LIMIT_TEXT_SIZE_MAX),
     CODEC_ID_OR_ZERO(28, struct control_status, table_digest),
     CODEC_ANY(29, struct control_status, repair_bytes),
     CODEC_ANY(30, struct control_status, rejected),

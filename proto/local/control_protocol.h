@@ -154,6 +154,7 @@ struct control_status {
     uint32_t clock_peers;     // number of peer clocks compared with ours
     int64_t clock_offset_ms;  // offset from the median of the peer clocks
     enum member_confined confined;
+    const char *confinement_missing; // the protections that the sandbox lacks, as text for people, or ""
     enum member_storage storage;
     uint64_t generation;
     uint64_t up_ms;

@@ -121,6 +121,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .clock_peers = (uint32_t)api->self->clock.peer_count,
         .clock_offset_ms = -api->self->clock.apart_ms,
         .confined = api->self->confined,
+        .confinement_missing = api->self->confined_text,
         .storage = (enum member_storage)api->self->storage,
         .generation = api->self->generation,
         .up_ms = api->self->now_ms - api->self->booted_ms,

@@ -54,6 +54,7 @@ static void describe_status(struct object out, const void *item)
     object_integer_if(out, "clock_offset_ms", status->clock_peers, status->clock_offset_ms);
     object_time(out, "time", status->wall_ms);
     object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), status->confined);
+    object_text(out, "confinement_missing", status->confinement_missing);
     object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), status->storage);
     object_count(out, "generation", status->generation);
     object_count(out, "up_ms", status->up_ms);

@@ -52,7 +52,7 @@ static _Noreturn void drain(int output, int errors)
     dup2(errors, STDOUT_FILENO);
     // Close all other descriptors, so that this process keeps no other pipe open and does not hold the lock
     // on the agent's directory.
-    file_close_from(STDERR_FILENO);
+    file_close_range(STDERR_FILENO, INT_MAX);
     setsid();
     (void)!chdir("/");
     prctl(PR_SET_NAME, "katydid-drain", 0, 0, 0);

@@ -116,18 +116,12 @@ static bool remove_one(const struct cgroup *cgroup)
 // because opendir allocates (see cgroup_abandon).
 static bool remove_below(const char *path, const char *prefix)
 {
-    struct entry {
-        uint64_t inode, offset;
-        uint16_t size;
-        uint8_t type;
-        char name[];
-    };
-    _Alignas(struct entry) char memory[1024] = {0};
+    _Alignas(struct file_dirent) char memory[1024] = {0};
     bool is_clear = true;
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (long size; folder >= 0 && (size = syscall(SYS_getdents64, folder, memory, sizeof memory)) > 0;)
         for (long at = 0; at < size;) {
-            const struct entry *entry = (const void *)(memory + at);
+            const struct file_dirent *entry = (const void *)(memory + at);
             at += entry->size;
             if (entry->type != DT_DIR || entry->name[0] == '.' || !text_starts_with(entry->name, prefix))
                 continue;

@@ -59,7 +59,7 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     dup2(input, STDIN_FILENO);
     // Close all other descriptors, so that this process keeps no other pipe open and does not hold the lock
     // on the agent's directory.
-    file_close_from(STDOUT_FILENO);
+    file_close_range(STDOUT_FILENO, INT_MAX);
     setsid();
     prctl(PR_SET_NAME, "katydid-cleanup", 0, 0, 0);
     while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)

@@ -10,7 +10,6 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "node/os/clock.h"
@@ -56,12 +55,10 @@ static void close_others(const struct forwarder *forwarder)
         for (size_t i = 0; i < COUNT_OF(kept); i++)
             if (kept[i] >= first && kept[i] < next)
                 next = kept[i];
-        if (next > first && syscall(SYS_close_range, (unsigned)first, (unsigned)next - 1, 0u) != 0)
-            while (first < next)
-                close(first++);
+        file_close_range(first, next - 1);
         first = next + 1;
     }
-    file_close_from(first);
+    file_close_range(first, INT_MAX);
 }
 
 static void finish_stream(const struct forwarder *forwarder, struct stream *stream)

@@ -209,8 +209,8 @@ IN_CHILD static bool open_files(struct child_state *child)
         (dup2(child->values, SPAWN_VALUES_FD) < 0 || syscall(SYS_fcntl, SPAWN_VALUES_FD, F_SETFD, 0) != 0))
         return fail(child, STAGE_SETUP);
     // All other descriptors should be close-on-exec. Close them anyway, in case a library leaked one.
-    syscall(SYS_close_range, 3u, SPAWN_VALUES_FD - 1u, 0u);
-    syscall(SYS_close_range, SPAWN_VALUES_FD + (child->values ? 1u : 0u), ~0u, 0u);
+    file_close_range(STDERR_FILENO + 1, SPAWN_VALUES_FD - 1);
+    file_close_range(SPAWN_VALUES_FD + (child->values ? 1 : 0), INT_MAX);
     if (child->request->gets_own_program && open("/proc/self/exe", O_PATH) != 3)
         return fail(child, STAGE_SETUP);
     return true;

@@ -350,6 +350,22 @@ static void handle_child_exit(struct runner *runner)
     stop(runner);
 }
 
+// Exits with an error if the network process keeps failing to start, so that a service manager does not show
+// a healthy service that runs no jobs. Runs in progress finish first.
+static void stop_if_unable_to_work(struct runner *runner)
+{
+    const unsigned count = runner->child.unanswered_starts;
+    if (runner->child.state != CHILD_DOWN || runner->is_stopping || runner->processes.live_count ||
+        count < (runner->is_ready ? CHILD_RESTART_COUNT_MAX : CHILD_FIRST_START_COUNT_MAX))
+        return;
+    process_log(EFFECT_ERROR,
+                "the network process failed to start %u times in a row, so no job can run; fix the cause "
+                "above and start the agent again",
+                count);
+    runner->exit_status = 1;
+    stop(runner);
+}
+
 static void read_signals(struct runner *runner)
 {
     struct signalfd_siginfo infos[8]; // larger than the number of handled signals, so one read gets them all
@@ -506,6 +522,7 @@ static void tick(struct runner *runner)
         runner->is_ready = true;
         process_log_notify("READY=1");
     }
+    stop_if_unable_to_work(runner);
     if (runner->idle_by_ms && !runner->is_stopping &&
         (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
         stop(runner);

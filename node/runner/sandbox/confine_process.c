@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
+#include <linux/seccomp.h>
 #include <linux/securebits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -129,16 +130,16 @@ static bool confine_files(int net_directory, struct confine_report *report)
 {
     int abi = (int)syscall(SYS_landlock_create_ruleset, NULL, 0, CREATE_RULESET_VERSION);
     if (abi < 1) {
-        add_missing(report, "this kernel does not support Landlock");
+        add_missing(report, "Landlock (not in this kernel)");
         return false;
     }
     int r = restrict_files(net_directory, abi);
     if (r != 0) {
-        add_missing(report, "Landlock: %s", strerror(-r));
+        add_missing(report, "Landlock (%s)", strerror(-r));
         return false;
     }
     if (abi < ABI_FULL)
-        add_missing(report, "this kernel's Landlock (ABI %d) cannot prevent file truncation", abi);
+        add_missing(report, "protection against file truncation (not in Landlock ABI %d)", abi);
     return abi >= ABI_FULL;
 }
 
@@ -147,14 +148,17 @@ void confine_self(int net_directory, struct confine_report *ret_report)
     struct confine_report report = {0};
     bool is_private = prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
     if (!is_private)
-        add_missing(&report, "no_new_privs: %s", strerror(errno));
+        add_missing(&report, "no_new_privs (%s)", strerror(errno));
     bool has_no_caps = drop_capabilities();
     if (!has_no_caps)
-        add_missing(&report, "some capabilities could not be dropped");
+        add_missing(&report, "removal of all capabilities");
     bool has_landlock = confine_files(net_directory, &report);
     int filter = confine_filter_install();
     if (filter != 0)
-        add_missing(&report, "no system call filter: %s", strerror(-filter));
+        add_missing(&report, "seccomp (%s)", strerror(-filter));
+    else if (syscall(SYS_seccomp, SECCOMP_GET_ACTION_AVAIL, 0, &(uint32_t){SECCOMP_RET_KILL_PROCESS}) != 0 &&
+             errno == EINVAL)
+        add_missing(&report, "killing all threads on a seccomp violation (needs Linux 4.14)");
     int layer_count = is_private + has_no_caps + has_landlock + (filter == 0);
     report.confined = layer_count == 4              ? MEMBER_CONFINED_FULL
                       : has_landlock || filter == 0 ? MEMBER_CONFINED_PARTLY

@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "proto/base/text.h"
 
@@ -53,6 +53,7 @@ bool child_is_connected(const struct child *child)
 void child_on_frame(struct child *child, uint64_t now_ms)
 {
     child->last_frame_ms = now_ms;
+    child->unanswered_starts = 0;
     if (child->state == CHILD_STARTING)
         set_state(child, CHILD_UP);
 }
@@ -160,7 +161,8 @@ static bool place_descriptors(const int fds[3])
     for (int i = 0; i < 3; i++)
         if (dup2(high[i], places[i]) < 0)
             return false;
-    return fchdir(CHILD_NET_FD) == 0 && syscall(SYS_close_range, CHILD_NET_FD + 1, ~0u, 0) == 0;
+    file_close_range(CHILD_NET_FD + 1, INT_MAX);
+    return fchdir(CHILD_NET_FD) == 0;
 }
 
 static bool become_owner(const struct agent_dir *dir)
@@ -264,8 +266,7 @@ static void become_network_process(const struct child *child, struct launch *lau
         prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
         // The cast is safe, because execve does not modify argv.
         execve("/proc/self/exe", (char *const *)(uintptr_t)launch->argv, choose_environment(launch));
-    fprintf(stderr, "network process: cannot start: %s\n",
-            errno == ENOSYS ? "Linux 5.9 or newer is required" : strerror(errno));
+    fprintf(stderr, "network process: cannot start: %s\n", strerror(errno));
     _exit(127);
 }
 
@@ -312,6 +313,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
     }
     if (child->state != CHILD_DOWN || child->is_stopping || now_ms < child->retry_at_ms)
         return false;
+    child->unanswered_starts++;
     int r = start(child, now_ms);
     if (r == 0)
         return true;

@@ -28,6 +28,8 @@ enum {
     CHILD_RETRY_MS_MIN = 100,
     CHILD_RETRY_MS_MAX = 30000,
     CHILD_RETRY_RESET_MS = 60000,
+    CHILD_FIRST_START_COUNT_MAX = 3, // failed starts after which an agent that never worked exits
+    CHILD_RESTART_COUNT_MAX = 10,    // the same for an agent that has worked; they take at least 80 s
     CHILD_SILENCE_MS = 5000,
     CHILD_STARTUP_MS = 20000,
     CHILD_STOP_MS = 5000,
@@ -70,7 +72,8 @@ struct child {
     uint64_t retry_at_ms;
     uint64_t retry_ms;
     uint64_t starts;
-    uint64_t violations; // number of children killed by the seccomp filter
+    unsigned unanswered_starts; // attempts to start a child since the last frame from one
+    uint64_t violations;        // number of children killed by the seccomp filter
 };
 
 // Initializes the supervisor of the network process. The first child_tick starts the process.

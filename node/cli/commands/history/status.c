@@ -77,7 +77,8 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
                reason_text(status->clock_reason).text);
     print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
                size_bytes ? print_size(size_bytes).text : "");
-    print_line("confined  %s", print_confined(status->confined));
+    print_line("confined  %s%s%s", print_confined(status->confined),
+               status->confinement_missing[0] ? "; missing: " : "", status->confinement_missing);
 }
 
 // ---- the fleet ----
