@@ -1,8 +1,12 @@
 #include "node/os/capacity.h"
 
+#include <fcntl.h>
 #include <sched.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
+#include "node/os/file.h"
 #include "proto/base/limits.h"
 
 static uint64_t count_cores(void)
@@ -31,4 +35,12 @@ void capacity_fill(struct resources_item *items, size_t *count)
     for (size_t i = 0; i < COUNT_OF(found); i++)
         if (!resources_amount(&(struct resources){items, *count}, found[i].name))
             items[(*count)++] = found[i];
+}
+
+uint64_t capacity_available_memory_bytes(void)
+{
+    static const char KEY[] = "MemAvailable:";
+    char text[256];
+    const char *line = strstr(file_read_text(AT_FDCWD, "/proc/meminfo", 0, text, sizeof text), KEY);
+    return line ? strtoull(line + strlen(KEY), NULL, 10) * 1024 : UINT64_MAX;
 }

@@ -56,12 +56,10 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
     if (!passphrase[0])
         return print_failure("the backup passphrase must not be empty");
     clock_entropy(key, sizeof key);
-    bool is_sealed = passphrase_seal(passphrase, key, sealed);
+    int status = passphrase_seal(passphrase, key, sealed);
     crypto_secretstream_xchacha20poly1305_init_push(&writer->stream, header, key);
     sodium_memzero(key, sizeof key);
-    if (!is_sealed)
-        return print_failure(
-            "not enough memory to encrypt the backup; create it on a machine with more memory");
+    RETURN_IF_ERROR(status);
     writer->file = file;
     fputs(MAGIC, file);
     fwrite(sealed, 1, sizeof sealed, file);
@@ -157,8 +155,8 @@ static int unseal(struct archive *archive, const char *path, const char *passphr
     struct reader reader = reader_of(buffer_view(&archive->memory));
     (void)reader_bytes(&reader, strlen(MAGIC));
     reader_copy(&reader, sealed, sizeof sealed);
-    if (!reader.failed && !passphrase_open(passphrase, sealed, key))
-        return print_failure("%s: wrong passphrase", path);
+    if (!reader.failed)
+        RETURN_IF_ERROR(passphrase_open(path, passphrase, sealed, key));
     bool is_intact = !reader.failed && decrypt_items(archive, &reader, key);
     sodium_memzero(key, sizeof key);
     return is_intact ? COMMAND_DONE : print_failure("%s is truncated or damaged; use another backup", path);

@@ -156,9 +156,8 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
 {
     char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
-    if (passphrase && !passphrase_seal(passphrase, key->seed, sealed))
-        return print_failure(
-            "not enough memory to encrypt the key; use a machine with more memory, or omit --passphrase");
+    if (passphrase && passphrase_seal(passphrase, key->seed, sealed) != COMMAND_DONE)
+        return COMMAND_FAILED;
     if (passphrase)
         hex_encode(sealed, sizeof sealed, secret);
     else
@@ -183,9 +182,9 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
         return print_failure("%s: not a key file that this version can read", path);
     RETURN_IF_ERROR(passphrase_ask("the key", false, &passphrase));
-    bool is_open = passphrase_open(passphrase, sealed, key->seed);
+    int status = passphrase_open(path, passphrase, sealed, key->seed);
     passphrase_wipe(passphrase);
-    return is_open ? COMMAND_DONE : print_failure("%s: wrong passphrase", path);
+    return status;
 }
 
 static bool parse_key(const char *text, struct keystore_key *key)

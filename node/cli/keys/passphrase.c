@@ -11,13 +11,16 @@
 #include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/os/capacity.h"
 #include "node/os/clock.h"
 #include "proto/base/bytes.h"
 
-// Argon2id costs: low enough for a machine with 64 MB, high enough to slow down guessing.
+// Argon2id costs. They are the same everywhere, so that a router with 16 MB free can open what a server
+// sealed. Many passes make up for the small memory (RFC 9106, section 4).
 enum {
-    OPERATIONS = 4,
-    MEMORY_KIB = 16 * 1024,
+    OPERATIONS = 16,
+    MEMORY_KIB = 8 * 1024,
+    SPARE_KIB = 1024, // memory that must remain available besides
     OPERATIONS_MAX = 64,
     MEMORY_KIB_MAX = 1024 * 1024,
 };
@@ -108,21 +111,27 @@ void passphrase_wipe(char *passphrase)
     free(passphrase);
 }
 
-static bool derive(const char *passphrase, const uint8_t *salt, uint32_t operations, uint32_t memory_kib,
-                   uint8_t ret_key[32])
+// Checks the available memory first, because the kernel would grant the allocation and then kill a process.
+static int derive(const char *passphrase, const uint8_t *salt, uint32_t operations, uint32_t memory_kib,
+                  uint8_t ret_key[32])
 {
-    return crypto_pwhash(ret_key, 32, passphrase, strlen(passphrase), salt, operations,
-                         (size_t)memory_kib * 1024, crypto_pwhash_ALG_ARGON2ID13) == 0;
+    const uint64_t needed_bytes = ((uint64_t)memory_kib + SPARE_KIB) * 1024;
+    if (capacity_available_memory_bytes() >= needed_bytes &&
+        crypto_pwhash(ret_key, 32, passphrase, strlen(passphrase), salt, operations,
+                      (size_t)memory_kib * 1024, crypto_pwhash_ALG_ARGON2ID13) == 0)
+        return COMMAND_DONE;
+    return print_failure(
+        "not enough memory: using a passphrase needs %s; stop other programs, or use another node",
+        print_size(needed_bytes).text);
 }
 
-bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
-                     uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE])
+int passphrase_seal(const char *passphrase, const uint8_t seed[32],
+                    uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE])
 {
     uint8_t random[16 + 24], key[32];
     CLEANUP(buffer_deinit) struct buffer sealed = {0};
     clock_entropy(random, sizeof random);
-    if (!derive(passphrase, random, OPERATIONS, MEMORY_KIB, key))
-        return false;
+    RETURN_IF_ERROR(derive(passphrase, random, OPERATIONS, MEMORY_KIB, key));
     buffer_add_u32(&sealed, OPERATIONS);
     buffer_add_u32(&sealed, MEMORY_KIB);
     buffer_add(&sealed, random, sizeof random);
@@ -130,21 +139,21 @@ bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
     crypto_aead_xchacha20poly1305_ietf_encrypt(ret_sealed + sealed.size, NULL, seed, 32, ret_sealed,
                                                sealed.size, NULL, random + 16, key);
     sodium_memzero(key, sizeof key);
-    return true;
+    return COMMAND_DONE;
 }
 
-bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
-                     uint8_t ret_seed[32])
+int passphrase_open(const char *path, const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
+                    uint8_t ret_seed[32])
 {
     enum { HEAD = 4 + 4 + 16 + 24 };
     uint8_t key[32];
     struct reader reader = reader_of(bytes_of(sealed, PASSPHRASE_SEALED_SIZE));
     uint32_t operations = reader_u32(&reader), memory_kib = reader_u32(&reader);
-    if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX ||
-        !derive(passphrase, sealed + 8, operations, memory_kib, key))
-        return false;
+    if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX)
+        return print_failure("%s is damaged; use another copy", path);
+    RETURN_IF_ERROR(derive(passphrase, sealed + 8, operations, memory_kib, key));
     bool is_open = crypto_aead_xchacha20poly1305_ietf_decrypt(ret_seed, NULL, NULL, sealed + HEAD, 32 + 16,
                                                               sealed, HEAD, sealed + 8 + 16, key) == 0;
     sodium_memzero(key, sizeof key);
-    return is_open;
+    return is_open ? COMMAND_DONE : print_failure("%s: wrong passphrase", path);
 }

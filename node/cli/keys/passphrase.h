@@ -21,11 +21,12 @@ int passphrase_ask(const char *what, bool is_new, char **ret_passphrase) WARN_UN
 bool passphrase_prompt(const char *question, char **ret_answer) WARN_UNUSED;
 void passphrase_wipe(char *passphrase); // Zeroes and frees the passphrase. Accepts NULL.
 
-// Encrypts `seed` with the passphrase. Returns false if there is not enough memory for Argon2id.
-bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
-                     uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE]) WARN_UNUSED;
-// Decrypts a sealed seed. Returns false if the passphrase is wrong or the data is damaged.
-bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
-                     uint8_t ret_seed[32]) WARN_UNUSED;
+// Encrypts `seed` with the passphrase. Returns a command_status, and prints an error if memory is short.
+int passphrase_seal(const char *passphrase, const uint8_t seed[32],
+                    uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE]) WARN_UNUSED;
+// Decrypts a sealed seed from the file `path`. Returns a command_status, and prints an error if the
+// passphrase is wrong, the data is damaged or memory is short.
+int passphrase_open(const char *path, const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
+                    uint8_t ret_seed[32]) WARN_UNUSED;
 
 #endif

@@ -1,6 +1,7 @@
 # test_backup.py - backs up a fleet to an encrypted file, destroys its nodes and restores it.
 import os
 import shutil
+import subprocess
 
 import fleet
 import history
@@ -34,6 +35,19 @@ class Backup(fleet_case.FleetCase):
 
     def labels(self, node):
         return {member["name"]: member["labels"] for member in node.ask("members", status=None)["items"]}
+
+    def test_lack_of_memory_is_named(self):
+        if subprocess.run(["unshare", "-m", "true"], capture_output=True, check=False).returncode:
+            self.skipTest("replacing /proc/meminfo needs a mount namespace")
+        meminfo = write(self.fleet.path("meminfo"), b"MemAvailable: 10000 kB\n")
+        self.nas.prefix = self.new.prefix = ["unshare", "-m", "sh", "-c", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
+        self.nas.run("backup", self.file)
+        before = read(self.file)
+        write(meminfo, b"MemAvailable: 6000 kB\n")
+        self.assertIn("not enough memory", self.nas.run("backup", self.file, status=fleet.FAILED).stderr)
+        self.assertEqual(read(self.file), before)
+        self.lose(self.nas)
+        self.assertIn("not enough memory", self.new.run("init", "--from", self.file, status=fleet.FAILED).stderr)
 
     def test_restore_recovers_pauses_labels_and_operators(self):
         pi = self.fleet.join("pi", self.nas, "--label", "site=shed")

@@ -16,12 +16,14 @@
 #include "node/cli/keys/passphrase.h"
 #include "node/ledger/row_accessors.h"
 #include "node/os/atomic_file_update.h"
+#include "node/os/capacity.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
 enum {
     DUE_COUNT_MAX = 10000, // the history of at most this many scheduled runs is saved per job
     SEGMENT_PAGE = 64,
+    SPARE_MEMORY_BYTES = 2 * 1024 * 1024, // the backup gives up if less memory than this is available
 };
 
 struct ids {
@@ -130,6 +132,8 @@ static int add_table(struct backup *backup)
     int refusal = 0;
     client_send(client, &(struct control_request){.kind = CONTROL_BACKUP});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
+        if (capacity_available_memory_bytes() < SPARE_MEMORY_BYTES)
+            return print_failure("not enough memory to verify all jobs; run the backup on another node");
         struct record_id id;
         int outcome = table_add(&backup->table, &backup->session.trust.log, reply.is.record, &id);
         if (outcome == 0 || outcome == TABLE_SUPERSEDED)

@@ -190,9 +190,9 @@ static void encrypted_seed_with_invalid_costs_is_rejected(void **state)
     (void)state;
     uint8_t sealed[PASSPHRASE_SEALED_SIZE] = {0}, seed[32];
     memset(sealed, 0xff, 8);
-    assert_false(passphrase_open("x", sealed, seed));
+    assert_int_equal(passphrase_open("file", "x", sealed, seed), COMMAND_FAILED);
     memset(sealed, 0, 8);
-    assert_false(passphrase_open("x", sealed, seed));
+    assert_int_equal(passphrase_open("file", "x", sealed, seed), COMMAND_FAILED);
 }
 
 static void last_seen_log_head_is_persisted(void **state)
