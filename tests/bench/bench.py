@@ -24,7 +24,9 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 import failover  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
+import membership  # noqa: E402
 import processes  # noqa: E402
+import serf  # noqa: E402
 import serving  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
@@ -236,6 +238,10 @@ def measure_starts(table, rounds):
     starts.measure(table, min(rounds, 3), BUILD)
 
 
+def measure_spawn(table, rounds):
+    starts.measure_spawn(table, rounds, BUILD)
+
+
 def measure_secrets(table, rounds):
     starts.measure_secrets(table, rounds, BUILD)
 
@@ -345,11 +351,14 @@ def measure_successor(table, rounds):
             start_ms, known_ms = succession.kill()
             table.add("kill -9 of an owner to first start by another", start_ms, known_ms, "ms",
                       "bare (failure detection) + 50 ms")
+            if serf.PROGRAM:
+                serf_s = serf.seconds_to_detect([node.address for node in succession.nodes.values()])
+                table.add("  beside Serf's failure detection", start_ms, 1000 * serf_s, "ms", "<= 0.55")
 
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
-         "slots": tables.measure_slots,
+         "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "successor": measure_successor, "http": serving.measure,

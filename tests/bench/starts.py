@@ -14,6 +14,7 @@ import subprocess
 import time
 
 import fleet
+import history
 import processes
 import quartz
 import tables
@@ -21,6 +22,7 @@ import tables
 PEER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peer")
 SETTLE_SECONDS = 4
 SECONDS = 8
+ANCHOR_MS = 1700000000000
 SECRET_JOB_COUNT = 100
 RATES = (200, 400, 600, 800, 1000, 1250, 1500, 2000)
 
@@ -56,20 +58,21 @@ def observe(pids, path, count):
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
 
 
-def run_ours(mark, count):
+def run_ours(mark, count, gap_ms=0):
     agents = fleet.Fleet("starts")
     try:
         node, path = agents.first_node(), agents.path("marks")
-        jobs = {f"tick-{i}": {"every": "1s", "run": [mark, path]} for i in range(count)}
+        jobs = {f"tick-{i}": {"every": {"period": "1s", "anchor": history.text_of(ANCHOR_MS + i * gap_ms)},
+                              "run": [mark, path]} for i in range(count)}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         return observe([node.runner, node.network_process()], path, count)
     finally:
         agents.close()
 
 
-def run_peer(peer, mark, count):
+def run_peer(peer, mark, count, *options):
     path = f"{peer}.marks"
-    process = subprocess.Popen([peer, str(count), mark, path], preexec_fn=processes.die_with_the_test)
+    process = subprocess.Popen([peer, str(count), *options, mark, path], preexec_fn=processes.die_with_the_test)
     try:
         return observe([process.pid], path, count)
     finally:
@@ -132,6 +135,22 @@ def measure(table, rounds, build):
     ours, bare = pair(highest_rate)
     table.add("every-second jobs, none missed", ours, bare, "", ">= 1.2")
     table.add("  beside clustered Quartz on PostgreSQL", ours, highest_rate_of_quartz(table, build, mark), "", ">= 10")
+
+
+def burst_rate(result, count):
+    """Returns the starts per second within a burst of `count` runs, from the time by which 90% had started."""
+    return 0.9 * count * 1000 / late_ms(result, 90)
+
+
+def measure_spawn(table, rounds, build):
+    """Compares start delay and start rate with a loop that only calls posix_spawn (bench_spawn.c)."""
+    mark, bare = (os.path.join(build, "tests", "bench", name) for name in ("bench_mark", "bench_spawn"))
+    for _ in range(rounds):
+        paced = run_ours(mark, 200, gap_ms=5), run_peer(bare, mark, 200, "5")
+        table.add("200 starts a second, evenly spaced: late p50", *(late_ms(result, 50) for result in paced), "ms", "<= 1.2")
+        table.add("  late p99", *(late_ms(result, 99) for result in paced), "ms")
+        bursts = run_ours(mark, 500), run_peer(bare, mark, 500, "0")
+        table.add("start rate in bursts of 500", *(burst_rate(result, 500) for result in bursts), "/s", ">= 0.78")
 
 
 def cpu_us_of(node):

@@ -15,25 +15,6 @@ import fleet_case
 
 
 class Scale(fleet_case.FleetCase):
-    def form(self, count):
-        """Creates `count` nodes that joined with one token, and returns them with their agents stopped."""
-        first = self.fleet.first_node("n1")
-        time.sleep(0.2)  # joining before the inviting node has announced its address would add 0.5 s
-        token = first.run("invite", "--uses", str(count)).stdout
-        for number in range(2, count + 1):
-            self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
-        first.stop()
-        return list(self.fleet.nodes.values())
-
-    def start_together(self, nodes):
-        """Starts all agents at the same moment and returns that time."""
-        gate, opener = os.pipe()
-        for node in nodes:
-            node.start(wait=False, gate=gate)
-        os.close(gate)
-        os.close(opener)
-        return time.monotonic()
-
     def wait_all(self, nodes, what, count):
         fleet.wait_each(nodes, lambda node: control.count(node, what) == count, 120, f"{count} {what}")
 
@@ -44,7 +25,7 @@ class Scale(fleet_case.FleetCase):
         self.report("load of the machine", round(os.getloadavg()[0], 1))
 
     def seconds_to_meet(self, nodes):
-        begun = self.start_together(nodes)
+        begun = fleet.start_together(nodes)
         self.wait_all(nodes, "members", len(nodes))
         took_s = time.monotonic() - begun
         for node in nodes:
@@ -60,7 +41,7 @@ class Scale(fleet_case.FleetCase):
             # Clean up only at the end, because ext4 creates files slowly for a few seconds after many were deleted.
             self.addCleanup(lambda former=self.fleet: self.assertFalse(former.close()))
             self.fleet = fleet.Fleet(self.id())
-            nodes = self.form(count)
+            nodes = self.fleet.form(count)
             for occasion in ("for the first time", "again"):
                 times[occasion].append(self.seconds_to_meet(nodes))
             if peer:
@@ -84,8 +65,8 @@ class Scale(fleet_case.FleetCase):
     def test_jobs_propagate(self):
         """Measures how long one `apply` on one node takes to reach all nodes."""
         count, job_count = fleet.count(3, 20), fleet.count(200, 2000)
-        nodes = self.form(count)
-        self.start_together(nodes)
+        nodes = self.fleet.form(count)
+        fleet.start_together(nodes)
         self.wait_all(nodes, "members", count)
         time.sleep(3)  # let startup work finish; other tests measure it
         path = self.fleet.path("jobs.yaml")

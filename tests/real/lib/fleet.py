@@ -301,6 +301,16 @@ class Fleet:
             node.start()
         return node
 
+    def form(self, count):
+        """Creates `count` nodes that joined with one token, and returns them with their agents stopped."""
+        first = self.first_node("n1")
+        time.sleep(0.2)  # joining before the inviting node has announced its address would add 0.5 s
+        token = first.run("invite", "--uses", str(count)).stdout
+        for number in range(2, count + 1):
+            self.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
+        first.stop()
+        return list(self.nodes.values())
+
     def path(self, name):
         return os.path.join(self.folder, name)
 
@@ -326,6 +336,16 @@ class Fleet:
         else:
             shutil.rmtree(self.folder, ignore_errors=True)
         return faults
+
+
+def start_together(nodes):
+    """Starts all agents at the same moment and returns that time."""
+    gate, opener = os.pipe()
+    for node in nodes:
+        node.start(wait=False, gate=gate)
+    os.close(gate)
+    os.close(opener)
+    return time.monotonic()
 
 
 def remove_stale_folders():

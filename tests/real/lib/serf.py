@@ -1,5 +1,6 @@
 # serf.py - measures how long Serf agents (Debian's package) take to discover each other, as a baseline for
 # test_many.py.
+import contextlib
 import os
 import shutil
 import socket
@@ -41,17 +42,40 @@ def start(address, seed, gate):
                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=processes.die_with_the_test)
 
 
-def seconds_to_meet(addresses):
+@contextlib.contextmanager
+def cluster(addresses):
+    """Starts an agent on each address at the same moment, and provides the processes."""
     gate, opener = os.pipe()
     agents = [start(address, addresses[0], gate) for address in addresses]
     os.close(gate)
     os.close(opener)
-    begun = time.monotonic()
     try:
-        fleet.wait_each(addresses, lambda address: count_alive(address) == len(addresses) or
-                        time.monotonic() > begun + SECONDS_MAX, 300, "serf sees all")
-        return time.monotonic() - begun
+        yield agents
     finally:
         for agent in agents:
             agent.kill()
             agent.wait()
+
+
+def seconds_until_all_meet(addresses, seconds_max):
+    begun = time.monotonic()
+    fleet.wait_each(addresses, lambda address: time.monotonic() > begun + seconds_max or
+                    count_alive(address) == len(addresses), 300, "serf sees all")
+    return time.monotonic() - begun
+
+
+def seconds_to_meet(addresses, seconds_max=SECONDS_MAX):
+    with cluster(addresses):
+        return seconds_until_all_meet(addresses, seconds_max)
+
+
+def seconds_to_detect(addresses):
+    """Kills one agent of a new cluster. Returns the time until the first survivor declares it failed."""
+    with cluster(addresses) as agents:
+        seconds_until_all_meet(addresses, SECONDS_MAX)
+        time.sleep(2)
+        agents[-1].kill()
+        killed = time.monotonic()
+        while all(count_alive(address) == len(addresses) for address in addresses[:-1]):
+            time.sleep(0.02)
+        return time.monotonic() - killed
