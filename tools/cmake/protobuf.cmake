@@ -1,6 +1,11 @@
-# protobuf.cmake - runs protoc-c and builds the generated code as one library.
+# protobuf.cmake - runs the protobuf compiler and builds the generated code as one library.
 # <build>/generated mirrors the source tree: the header for proto/x.proto is included as "proto/x.pb-c.h".
-find_program(PROTOC_C protoc-c REQUIRED)
+# Some builds of protobuf-c 1.5 have no protoc-c, only the plugin protoc-gen-c, which protoc runs.
+find_program(PROTOC_C NAMES protoc-c protoc REQUIRED)
+if(NOT PROTOC_C MATCHES "protoc-c$")
+    find_program(PROTOC_GEN_C protoc-gen-c REQUIRED)
+    set(PROTOC_PLUGIN "--plugin=protoc-gen-c=${PROTOC_GEN_C}")
+endif()
 function(protobuf_c_library name)
     set(out "${CMAKE_BINARY_DIR}/generated")
     file(MAKE_DIRECTORY "${out}")
@@ -10,7 +15,7 @@ function(protobuf_c_library name)
         cmake_path(REMOVE_EXTENSION stem)
         add_custom_command(
             OUTPUT "${out}/${stem}.pb-c.c" "${out}/${stem}.pb-c.h"
-            COMMAND "${PROTOC_C}" "--c_out=${out}" "--proto_path=${CMAKE_SOURCE_DIR}" "${message}"
+            COMMAND "${PROTOC_C}" ${PROTOC_PLUGIN} "--c_out=${out}" "--proto_path=${CMAKE_SOURCE_DIR}" "${message}"
             DEPENDS "${message}" VERBATIM)
         list(APPEND sources "${out}/${stem}.pb-c.c")
     endforeach()
