@@ -106,6 +106,13 @@ class Systemd(Imports):
                          "node: one", "directory: /\n")
         self.assertIn("systemctl disable --now a.timer\n", answer.stderr)
 
+    def test_randomized_offset_becomes_jitter(self):
+        for name, settings, jitter in (("a", "6h", "6h"), ("b", "6h\nRandomizedDelaySec=600", "6h10m"), ("c", "5d", "1d")):
+            self.timer(name, "ExecStart=/a", f"OnCalendar=weekly\nRandomizedOffsetSec={settings}")
+            answer = self.node.run("import", "systemd", name, status=None)
+            self.assertIn(f"jitter: {jitter}\n", answer.stdout)
+            self.assertEqual("RandomizedOffsetSec" in answer.stdout + answer.stderr, name == "c")
+
     def test_only_persistent_timers_catch_up_after_downtime(self):
         hour = (time.gmtime().tm_hour + 12) % 24
         self.timer("kept", "ExecStart=true", f"OnCalendar={hour}:00 UTC\nPersistent=true")

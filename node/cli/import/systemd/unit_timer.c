@@ -198,23 +198,28 @@ static void add_times(struct import_result_job *job, struct unit_file *timer)
                                 "runs without waiting for that");
 }
 
-static void set_jitter(struct import_result_job *job, struct unit_file *timer)
+// Adds the time span of the setting `key` to the job's jitter.
+static void add_jitter(struct import_result_job *job, struct unit_file *timer, const char *key)
 {
-    struct unit_file_setting *setting = unit_file_find(timer, "RandomizedDelaySec");
+    struct unit_file_setting *setting = unit_file_find(timer, key);
+    const uint64_t left_ms = LIMIT_JITTER_MS_MAX - job->definition.jitter_ms;
     uint64_t delay_ms = 0;
-    if (setting)
-        setting->is_used = unit_value_span(setting->value, &delay_ms);
-    if (delay_ms > LIMIT_JITTER_MS_MAX)
-        import_result_note_dropped(job, "RandomizedDelaySec=%s: the delay is limited to one day",
-                                   setting->value);
-    job->definition.jitter_ms = MIN_OF(delay_ms, (uint64_t)LIMIT_JITTER_MS_MAX);
+    if (!setting)
+        return;
+    setting->is_used = unit_value_span(setting->value, &delay_ms);
+    if (delay_ms > left_ms)
+        import_result_note_dropped(job, "%s=%s: the delay is limited to one day", key, setting->value);
+    job->definition.jitter_ms += MIN_OF(delay_ms, left_ms);
 }
 
 void unit_timer_set(struct import_result_job *job, struct unit_file *timer)
 {
-    bool is_persistent = unit_file_is_on(timer, "Persistent") && unit_file_find(timer, "OnCalendar");
+    bool has_calendar = unit_file_find(timer, "OnCalendar") != NULL;
+    bool is_persistent = unit_file_is_on(timer, "Persistent") && has_calendar;
     add_times(job, timer);
-    set_jitter(job, timer);
+    add_jitter(job, timer, "RandomizedDelaySec");
+    if (has_calendar) // systemd applies the offset to OnCalendar= only
+        add_jitter(job, timer, "RandomizedOffsetSec");
     (void)unit_file_find(timer, "AccuracySec");
     job->definition.catch_up = is_persistent ? DEFINITION_CATCH_UP_LAST : DEFINITION_CATCH_UP_NONE;
     job->definition.catch_up_within_ms = is_persistent ? IMPORT_RESULT_CATCH_UP_MS : 0;

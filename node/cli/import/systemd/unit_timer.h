@@ -7,6 +7,7 @@
 //   OnUnitActiveSec=                        every, at fixed times that other runs do not shift
 //   OnUnitInactiveSec=                      every, counted from the end of the previous run
 //   RandomizedDelaySec=                     jitter, a constant delay as with FixedRandomDelay=
+//   RandomizedOffsetSec=                    added to the jitter
 //   Persistent=                             catch_up, which runs the last missed run however old it is
 //
 // Without Persistent=, missed runs are not made up. AccuracySec= only allows systemd to be late, so it is
