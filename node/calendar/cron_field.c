@@ -262,8 +262,8 @@ static bool read_from_end(struct parser *parser, struct cron_field *field)
     return true;
 }
 
-// Parses an optional suffix after a day value, as in 15W (nearest workday), 5L (last Friday) or 5#3 (third
-// Friday). Sets *ret_done if there was one.
+// Parses an optional suffix after a day value, as in 15W (nearest workday), 5L or 5#L (last Friday) or 5#3
+// (third Friday). Sets *ret_done if there was one.
 static bool read_suffix(struct parser *parser, int32_t value, struct cron_field *field, bool *ret_done)
 {
     int32_t nth;
@@ -273,12 +273,24 @@ static bool read_suffix(struct parser *parser, int32_t value, struct cron_field 
     } else if (parser->kind == CRON_FIELD_WEEKDAY && consume(parser, 'L')) {
         field->last_weekdays |= (uint8_t)(1u << value % 7);
     } else if (parser->kind == CRON_FIELD_WEEKDAY && consume(parser, '#')) {
-        if (!read_extra(parser, "a week number", CRON_DAYS_NTH_MAX, &nth))
+        if (consume(parser, 'L'))
+            field->last_weekdays |= (uint8_t)(1u << value % 7);
+        else if (read_extra(parser, "a week number", CRON_DAYS_NTH_MAX, &nth))
+            field->nth_weekdays[nth - 1] |= (uint8_t)(1u << value % 7);
+        else
             return false;
-        field->nth_weekdays[nth - 1] |= (uint8_t)(1u << value % 7);
     } else {
         *ret_done = false;
     }
+    return true;
+}
+
+// Reads the value after the dash of a range. A day of the month may be L, as in 25-L, which equals 31.
+static bool read_range_end(struct parser *parser, int32_t *ret)
+{
+    if (parser->kind != CRON_FIELD_DAY || !consume(parser, 'L'))
+        return read_value(parser, ret);
+    *ret = parser->rules->last;
     return true;
 }
 
@@ -295,7 +307,7 @@ static bool read_range(struct parser *parser, struct cron_field *field)
         return read_tilde(parser, first, true, field);
     bool is_single = !consume(parser, '-');
     last = first;
-    if (!is_single && !read_value(parser, &last))
+    if (!is_single && !read_range_end(parser, &last))
         return false;
     if (consume(parser, '/')) {
         if (!read_step(parser, rules->count, &step))
@@ -352,6 +364,9 @@ static bool fail_trailing(const struct parser *parser, const struct cron_field *
     if (is_operator && has_extension(field))
         return fail(parser, parser->at, parser->at + 1,
                     "cannot follow L, W or #, which take no range or step");
+    if (parser->kind == CRON_FIELD_WEEKDAY && next == '#')
+        return fail(parser, parser->at, parser->at + 1,
+                    "must follow a single weekday; write 1-3#1 as 1#1,2#1,3#1");
     return fail_next(parser);
 }
 

@@ -3,8 +3,8 @@
 // A field is a comma-separated list of:
 //   `*`, optionally with a step: `*/5`; in the two day fields `?` means the same
 //   a value or range: `1-5`, wrapping `FRI-MON` or `22-2`, with a step `10-40/10`; `3/4` steps from 3 onwards
-//   day of month only: `L`, `L-3` (days before the last), `15W`, `LW`, `L-3W`   (cron_days.h)
-//   day of week only: `5L`, `FRIL`, `MON#2`, `5#3`                              (cron_days.h)
+//   day of month only: `L`, `L-3` (days before the last), `25-L`, `15W`, `LW`, `L-3W`   (cron_days.h)
+//   day of week only: `5L`, `FRIL`, `FRI#L`, `MON#2`, `5#3`                             (cron_days.h)
 //   H  a fixed value hashed from the job name, to spread load; `H(0-29)` picks within a range; `H/15` and
 //      `H(0-29)/10` step from a hashed start
 //   ~  H in OpenBSD and cronie syntax: `0~29`, `~29`, `30~`, `~`, `0~59/15` (those pick again at each start)

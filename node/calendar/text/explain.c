@@ -343,19 +343,19 @@ static void add_day_fields(const struct cron_days *days, const char *all, struct
     } else if (right_all) {
         write_days(phrase, days);
         write_months(phrase, days, true);
-    } else if (days->needs_both) {
+    } else if (!is_either) {
         write_days(phrase, days);
         write_months(phrase, days, true);
         phrase_add(phrase, ", but only ");
         write_weekdays(phrase, days, false);
+        if (!days->needs_both)
+            phrase_add(phrase, " (both day fields must match, because one has a *)");
     } else {
         write_days(phrase, days);
-        phrase_add(phrase, "%s", is_either ? " or " : " and also ");
+        phrase_add(phrase, " or ");
         write_weekdays(phrase, days, false);
         write_months(phrase, days, false);
-        phrase_add(phrase, " (%s)",
-                   is_either ? "both day fields are set: either may match"
-                             : "a day field has a *, so both must match");
+        phrase_add(phrase, " (both day fields are set: either may match)");
     }
 }
 
@@ -376,6 +376,16 @@ void explain_cron(const struct cron *cron, const char *zone_name, char *out)
     if (cron->is_hashed)
         phrase_add(&phrase, " (%c: chosen by the job's name)", cron->has_tilde ? '~' : 'H');
     add_zone(&phrase, zone_name);
+}
+
+const char *explain_day_fields_warning(const struct cron *cron)
+{
+    const struct cron_days *days = &cron->days;
+    if (cron_days_is_either(days) || days->needs_both || days->days == all_days ||
+        days->weekdays == ALL_WEEKDAYS)
+        return NULL;
+    return "both the day of month and the day of week must match, because one has a * (as in Vixie cron; "
+           "most cron libraries accept either). To run on either, replace the * with a range, as in 1-31/5";
 }
 
 void explain_every(const struct every *every, char *out)

@@ -19,6 +19,9 @@ enum {
 };
 
 void explain_cron(const struct cron *cron, const char *zone_name, char *out);
+// Returns a static warning if both day fields are restricted and a * makes both necessary, as in `0 0 */5 *
+// 1`, or else NULL.
+const char *explain_day_fields_warning(const struct cron *cron);
 void explain_every(const struct every *every, char *out);
 void explain_at(const struct at *at, const struct zone *zone, const char *zone_name, char *out);
 

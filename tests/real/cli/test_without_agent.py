@@ -128,6 +128,12 @@ jobs:
         self.assertIn("derived from the job's name", self.run_cli("next", "H 3 * * *").stderr)
         self.assertNotIn("derived from the job's name", self.run_cli("next", "0 3 * * THU").stderr)
 
+    def test_next_warns_if_a_star_makes_both_day_fields_necessary(self):
+        for expression in ("0 0 */5 * 1", "0 0 13 * */2"):
+            self.assertIn("must match", self.run_cli("next", expression).stderr)
+        for expression in ("0 0 1-31/5 * 1", "0 0 */5 * +1", "0 0 */5 * *", "0 0 * * FRI#L"):
+            self.assertEqual(self.run_cli("next", expression).stderr, "")
+
     def test_interval_ignores_dst(self):
         output = self.run_cli("check", self.write("jobs.yaml", "katydid: 1\njobs:\n  a: {every: 1h, zone: Europe/Berlin, "
                                                "user: ops, shell: a}\n")).stdout

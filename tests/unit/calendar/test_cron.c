@@ -132,6 +132,9 @@ static void the_syntax_of_other_crons_is_accepted(void **state)
         {"0 0 * * Tues,Thurs", "0 0 * * 2,4"},
         {"0 0 * April,Sept-December *", "0 0 * 4,9-12 *"},
         {"0 0 * * FridayL,Monday#2", "0 0 * * FRIL,MON#2"},
+        {"0 0 * * FRI#L", "0 0 * * 5L"},
+        {"0 0 * * 5#l,7#L,1#2", "0 0 * * 5L,0L,1#2"},
+        {"0 0 25-L * *", "0 0 25-31 * *"},
     };
     for (size_t i = 0; i < COUNT_OF(pairs); i++)
         if (!same_meaning(pairs[i][0], pairs[i][1]))
@@ -332,7 +335,9 @@ static const struct refusal refusals[] = {
     {"* * 15W-20 * *", 8, "'-' cannot follow L, W or #, which take no range or step"},
     {"* * 10-15W * *", 10, "'W' is not valid here"},
     {"* * W * *", 5, "'W' is not valid here; expected 1-31, ranges, lists, steps, *, ?, H, L, L-3, 15W"},
-    {"* * 20-L * *", 8, "'L' is not valid here"},
+    {"* * 20-LW * *", 9, "'W' is not valid here"},
+    {"* 20-L * * *", 6, "'L' is not valid here"},
+    {"* * * * 5#L2", 12, "'2' is not valid here"},
     {"* * 32W * *", 5, "'32' is out of range"},
     {"* * LL * *", 6, "'L' is not valid here"},
     {"* * 15L * *", 7, "'L' is not valid here"},
@@ -346,7 +351,7 @@ static const struct refusal refusals[] = {
     {"* * * * MON#0", 13, "expected 1-5"},
     {"* * * * MON#", 13, "a week number is missing"},
     {"* * * * #2", 9, "a value is missing"},
-    {"* * * * MON-WED#2", 16, "a value is missing"},
+    {"* * * * MON-WED#2", 16, "write 1-3#1 as 1#1,2#1,3#1"},
     {"* * * * MON#2-3", 14, "cannot follow"},
     {"* * * * 5#3W", 12, "'W' is not valid here"},
     {"H5 * * * *", 2, "'5' is not valid here"},

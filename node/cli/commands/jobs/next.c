@@ -153,6 +153,16 @@ static bool has_hash(const char *expression)
     return false;
 }
 
+static void warn_of_day_fields(const char *expression)
+{
+    struct cron cron;
+    struct trigger_error error;
+    const char *warning =
+        cron_parse(expression, "", &cron, &error) ? explain_day_fields_warning(&cron) : NULL;
+    if (warning)
+        print_notice("%s", warning);
+}
+
 static int next_of_expression(const struct command_line *line, const char *expression)
 {
     struct preview preview;
@@ -163,6 +173,7 @@ static int next_of_expression(const struct command_line *line, const char *expre
     if (has_hash(expression))
         print_notice("H is derived from the job's name and differs per job; `katydid next JOB` shows a job's "
                      "actual times");
+    warn_of_day_fields(expression);
     int status = print_preview(line, &preview, &preview.zone, false);
     preview_close(&preview);
     return status;
@@ -190,6 +201,9 @@ static int next_of_definition(const struct command_line *line, const struct defi
     struct zone_file display;
     if (preview_open_definition(definition, job_time_zone_name(definition), &preview, &error))
         return print_failure("%s: zone %s: %s", name_short_job(job), definition->zone, error.error.text);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_CRON)
+            warn_of_day_fields(definition->triggers[i].expression);
     int status = job_time_open_zone(line, definition, &display);
     if (status == COMMAND_DONE)
         status = print_preview(line, &preview, &display,

@@ -79,8 +79,8 @@ static const struct explained expressions[] = {
     {"5~5 3 * * *", "at 03:05 every day (~: chosen by the job's name)"},
     {"0 0 L 3 MON#1",
      "at 00:00 on the last day or on the first Monday in March (both day fields are set: either may match)"},
-    {"0 0 */2 * FRI",
-     "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a day field has a *, so both must match)"},
+    {"0 0 */2 * FRI", "at 00:00 on days 1, 3, 5 ... 31 of the month, but only on Fridays (both day fields "
+                      "must match, because one has a *)"},
     {"0 0 1-31 * FRI", "at 00:00 every day"},
     {"@weekly", "at 00:00 every Sunday"},
 };
