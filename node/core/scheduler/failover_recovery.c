@@ -140,33 +140,29 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
 
 // Returns true if the trigger's next due time has also passed and is not in a blackout, whether or not it has
 // been claimed. That later due time is then run instead of this one.
-static bool has_later(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+static bool has_later(const struct schedule *schedule, const struct job *job, const struct attempts_key *key)
 {
-    const struct due *due =
-        plan->key.trigger < job->trigger_count ? job->triggers[plan->key.trigger].compiled : NULL;
+    const struct due *due = key->trigger < job->trigger_count ? job->triggers[key->trigger].compiled : NULL;
     int64_t later_ms, end_ms;
-    return due && hash_is_zero(&plan->key.cause) &&
-           plan->key.schedule_version == job->spec.schedule_version &&
-           due_next(due, plan->key.due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
+    return due && hash_is_zero(&key->cause) && key->schedule_version == job->spec.schedule_version &&
+           due_next(due, key->due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
            !due_is_blacked_out(due, later_ms, &end_ms);
 }
 
-// Returns true if this due time should not be run because a later one of the same trigger replaces it. A job
-// makes up only for its latest missed due time, unless it is configured to catch up on all of them.
-static bool is_superseded(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,
+                            const struct attempts_key *key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (definition->catch_up == DEFINITION_CATCH_UP_ALL || definition->busy == DEFINITION_BUSY_ALLOW ||
-        plan->attempt > 1)
+    if (definition->catch_up == DEFINITION_CATCH_UP_ALL || definition->busy == DEFINITION_BUSY_ALLOW)
         return false;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_key *other = &job->attempts.items[i].key;
-        if (other->trigger == plan->key.trigger && other->schedule_version == plan->key.schedule_version &&
-            other->due_ms > plan->key.due_ms && other->due_ms <= schedule->self->wall_ms &&
-            hash_is_zero(&other->cause) && hash_is_zero(&plan->key.cause))
+        if (other->trigger == key->trigger && other->schedule_version == key->schedule_version &&
+            other->due_ms > key->due_ms && other->due_ms <= schedule->self->wall_ms &&
+            hash_is_zero(&other->cause) && hash_is_zero(&key->cause))
             return true;
     }
-    return has_later(schedule, job, plan);
+    return has_later(schedule, job, key);
 }
 
 // Returns the final status to record for the due time, or LEDGER_OPEN if it should be claimed again.
@@ -190,7 +186,9 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
         return LEDGER_LOST;
     if (!has_version || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
-    return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
+    return !plan->queued_ms && plan->attempt == 1 && recovery_is_superseded(schedule, job, &plan->key)
+               ? given_up
+               : LEDGER_OPEN;
 }
 
 static struct reason explain_unreachable(const struct schedule *schedule, const struct attempt *attempt)

@@ -36,5 +36,9 @@ bool recovery_targets_self(const struct schedule *schedule, const struct run_req
 // Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
                            const struct attempts_row *due, int64_t since_ms);
+// Returns true if this due time should not be run because a later one of the same trigger replaces it. A job
+// makes up only for its latest missed due time, unless it is configured to catch up on all of them.
+bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,
+                            const struct attempts_key *key);
 
 #endif

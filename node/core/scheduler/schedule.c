@@ -180,6 +180,17 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
                                 pending->attempt);
 }
 
+// Returns true if the clock jumped past both the start of a claimed due time and the next due time. The claim
+// then gives way, as it would after an outage. Attempts that wait for a slot or a condition keep their turn.
+static bool is_overtaken(const struct schedule *schedule, const struct job *job,
+                         const struct jobs_pending *pending)
+{
+    const bool is_waiting = pending->entry || pending->is_held || schedule_is_admitted(job, pending);
+    return (pending->cause == FRAME_SCHEDULED || pending->cause == FRAME_CATCH_UP) && pending->attempt == 1 &&
+           !is_waiting && schedule->self->wall_ms > pending->start_ms + SCHEDULE_LATE_MS &&
+           recovery_is_superseded(schedule, job, &pending->key);
+}
+
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct ledger_skip fields = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
@@ -269,7 +280,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         return true;
     else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
-    else if (is_too_late(schedule, job, pending))
+    else if (is_too_late(schedule, job, pending) || is_overtaken(schedule, job, pending))
         close_late(schedule, job, pending);
     else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
         admission_give_up(schedule, job, pending);

@@ -249,6 +249,45 @@ static void retry_does_not_wait_for_failure_dated_in_future(void **state)
     scenario_end(sim);
 }
 
+// Passes over five due times, of which the first is already claimed, by a clock step or a suspend.
+static void skip_five_due_times(enum definition_catch_up catch_up, bool is_asleep, uint64_t length_ms)
+{
+    const struct sim_job job = {
+        .name = "tick", .every_ms = SECONDS(10), .catch_up = catch_up, .work = {"for=100"}};
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_until(sim, "2026-09-22 12:01:01");
+    scenario_define(node, &job);
+    scenario_until(sim, "2026-09-22 12:01:09");
+    if (is_asleep) {
+        sim_node_sleep(node);
+        sim_run(sim, length_ms);
+        sim_node_wake(node);
+    } else {
+        sim_node_step_clock(node, (int64_t)length_ms);
+    }
+    sim_run(sim, SECONDS(2));
+    assert_int_equal(scenario_starts(sim, "tick"), catch_up == DEFINITION_CATCH_UP_ALL ? 5 : 1);
+    const struct job *state = jobs_find(&node->core->jobs, "main/tick");
+    const struct attempts_key last =
+        schedule_key(&node->core->schedule, state, &state->triggers[0], scenario_time("2026-09-22 12:01:50"));
+    assert_int_equal(attempts_find(&state->attempts, &last)->status, LEDGER_OK);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_count(node, "tick", LEDGER_MISSED),
+                     catch_up == DEFINITION_CATCH_UP_ALL ? 0 : 4);
+    scenario_end(sim);
+}
+
+static void latest_due_time_runs_after_step_or_suspend(void **state)
+{
+    (void)state;
+    for (int is_asleep = 0; is_asleep < 2; is_asleep++) {
+        skip_five_due_times(DEFINITION_CATCH_UP_LAST, is_asleep, SECONDS(45));
+        skip_five_due_times(DEFINITION_CATCH_UP_LAST, is_asleep, SECONDS(48));
+        skip_five_due_times(DEFINITION_CATCH_UP_ALL, is_asleep, SECONDS(45));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +300,7 @@ int main(void)
         cmocka_unit_test(stored_time_detects_slow_clock_without_jobs),
         cmocka_unit_test(stored_time_from_wrong_clock_is_ignored),
         cmocka_unit_test(retry_does_not_wait_for_failure_dated_in_future),
+        cmocka_unit_test(latest_due_time_runs_after_step_or_suspend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
