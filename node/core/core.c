@@ -488,6 +488,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
+    *ret_now_ms = MIN_OF(*ret_now_ms, peer_reply_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(api_summaries_deadline_ms(&core->api), core->self.now_ms));
     for (size_t i = 0; i < core->answers.count; i++)

@@ -58,6 +58,10 @@ enum ledger_status run_status_of_reply(const struct control_run *row);
 bool run_reply_is_retrying(const struct control_run *row);
 // Returns "retrying" for such a row, otherwise the text of its status.
 const char *run_text_of_reply(const struct control_run *row);
+enum { RUN_LATE_MS = 2000 }; // a start that is delayed by this much is reported
+// Returns how many ms later than planned (its due time plus jitter) the run started. If it has not started,
+// returns the delay so far. Returns 0 for kinds of run that are never reported as late.
+int64_t run_reply_late_ms(const struct control_run *row, int64_t now_ms);
 // Returns true if a task with this status counts as failed, rather than as ok or as not run.
 bool run_task_has_failed(enum ledger_status status);
 

@@ -7,7 +7,7 @@
 #include "proto/local/metrics_counters.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_METRICS),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_COUNTS),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -283,6 +283,11 @@ static const struct codec_field TALLY_FIELDS[] = {
     CODEC_ANY(1, struct control_tally, job_count),
     CODEC_ANY(2, struct control_tally, match_count),
     CODEC_ANY(3, struct control_tally, orphan_count),
+    CODEC_ANY(4, struct control_tally, pruned_count),
+    CODEC_ANY(5, struct control_tally, duplicate_count),
+    CODEC_NUMBERS(6, struct control_tally, run_counts, status_count, LEDGER_OK + 1, 0, 0),
+    CODEC_TEXTS(7, struct control_tally, troubled, troubled_count, CONTROL_NAME_COUNT_MAX,
+                LIMIT_TEXT_SIZE_MAX),
 };
 
 static const struct codec_field WATCH_FIELDS[] = {
@@ -513,6 +518,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_SECRETS:
     case CONTROL_QUEUE:
     case CONTROL_METRICS:
+    case CONTROL_COUNTS:
     case CONTROL_PREFLIGHT:
     case CONTROL_WATCH:
     case CONTROL_EVENT_LOG:

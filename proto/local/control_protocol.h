@@ -88,6 +88,9 @@ enum control_request_kind {
     CONTROL_WATCH,
     // Returns one reply.metrics per node, then one reply.health per job unless `without_jobs` is set.
     CONTROL_METRICS,
+    // Counts the runs since since_ms by outcome. Sends any number of reply.tally, which the client adds up.
+    // With `failed`, they also name the jobs that had a run that did not go as planned.
+    CONTROL_COUNTS,
 };
 
 // Returns true if users in the Unix group given by the agent's --group option may make this request. They may
@@ -347,6 +350,13 @@ struct control_tally {
     uint32_t job_count;    // total number of jobs
     uint32_t match_count;  // jobs that match the filters, ignoring `limit` and `after`
     uint32_t orphan_count; // CONTROL_OWNER only: number of jobs that no other node could take over
+    // The rest is for CONTROL_COUNTS, where `match_count` is the number of jobs that were counted completely.
+    uint32_t pruned_count;      // jobs that no longer keep all their runs of the period
+    uint64_t duplicate_count;   // due times and tasks that ran more than once
+    const uint64_t *run_counts; // indexed by enum ledger_status
+    size_t status_count;
+    const char *const *troubled; // job names
+    size_t troubled_count;
 };
 
 struct control_watch {

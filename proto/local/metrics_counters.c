@@ -99,6 +99,8 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_REPLY:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
+    case MESSAGE_WATCH_FORWARDED:
+    case MESSAGE_CAUSE_CHANGED:
         return METRICS_QUERIES;
     default:
         return message_is_query(message_type) ? METRICS_QUERIES : METRICS_OTHER;

@@ -11,7 +11,7 @@ bool message_is_known(uint8_t type)
 
 bool message_is_query(uint8_t type)
 {
-    return type >= MESSAGE_QUERY_RUNS && type <= MESSAGE_QUERY_METRICS;
+    return type >= MESSAGE_QUERY_RUNS && type <= MESSAGE_QUERY_COUNTS;
 }
 
 // ---- building blocks: each function both encodes and decodes ----
@@ -169,16 +169,23 @@ void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct
     buffer_add_u64(out, bytes_load(rejected_body.data, MIN_OF(rejected_body.size, sizeof(uint64_t))));
 }
 
-int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms)
+int message_watch_decode(struct bytes body, struct message_watch *ret)
 {
-    struct reader reader = {.rest = body};
-    *ret_lease_ms = reader_u32(&reader);
-    return reader.failed ? MESSAGE_MALFORMED : 0;
+    struct reader reader = reader_of(body);
+    const uint32_t lease_ms = reader_u32(&reader);
+    const size_t count = reader_u8(&reader);
+    const struct bytes ids = reader_bytes(&reader, count * NODE_ID_SIZE);
+    if (reader.failed || count > MESSAGE_WATCHED_MAX)
+        return MESSAGE_MALFORMED;
+    *ret = (struct message_watch){lease_ms, (const struct node_id *)ids.data, count};
+    return 0;
 }
 
-void message_watch_encode(uint32_t lease_ms, struct buffer *out)
+void message_watch_encode(const struct message_watch *watch, struct buffer *out)
 {
-    buffer_add_u32(out, lease_ms);
+    buffer_add_u32(out, watch->lease_ms);
+    buffer_add_u8(out, (uint8_t)watch->node_count);
+    buffer_add(out, watch->nodes, watch->node_count * NODE_ID_SIZE);
 }
 
 int message_offer_decode(struct bytes body, struct message_offer *ret)
@@ -520,6 +527,14 @@ static void history_query(struct wire *wire, struct message_query *query)
     wire_bool(wire, &query->failed);
 }
 
+static void counts_query(struct wire *wire, struct message_query *query)
+{
+    WIRE_NUMBER(wire, query->since_ms, 8);
+    wire_bool(wire, &query->failed);
+    blob(wire, &query->jobs);
+    wire_check(wire, !query->jobs.size || query->jobs.data[query->jobs.size - 1] == 0);
+}
+
 static void any_query(struct wire *wire, struct message_query *query)
 {
     assert(message_is_query((uint8_t)query->type));
@@ -536,6 +551,8 @@ static void any_query(struct wire *wire, struct message_query *query)
         WIRE_NUMBER(wire, query->limit, 4);
     else if (query->type == MESSAGE_QUERY_PREFLIGHT)
         WIRE_BYTES(wire, query->definition.b);
+    else if (query->type == MESSAGE_QUERY_COUNTS)
+        counts_query(wire, query);
     else
         history_query(wire, query);
 }
@@ -595,6 +612,7 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
         LIST(reply->offline, reply->offline_count, NODE_ID_SIZE, MESSAGE_OFFLINE_MAX, node),
         LIST(reply->queue.items, reply->queue.count, 4, MESSAGE_LIST_MAX, blob_item),
         HEALTH_LIST(reply->metrics.jobs),
+        LIST(reply->referrals, reply->referral_count, NODE_ID_SIZE, MESSAGE_REFERRAL_MAX, node),
     };
     WIRE_NUMBER(wire, reply->number, 8);
     wire_bool(wire, &reply->done);
@@ -604,6 +622,8 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
     blob(wire, &reply->metrics.metrics);
     arena_string(wire, arena, &reply->preflight_problem);
     blob(wire, &reply->history_end);
+    wire_bool(wire, &reply->refers_to_all);
+    blob(wire, &reply->counts);
 }
 
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret)

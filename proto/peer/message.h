@@ -67,7 +67,7 @@ enum message_type {
     // The records that MESSAGE_MISSING asked for, in the layout of MESSAGE_STORE. An empty list ends the
     // batch.
     MESSAGE_CATCH_UP,
-    // This and the following types are queries (struct message_query). The receiver answers the first six
+    // The types named MESSAGE_QUERY_* are queries (struct message_query). The receiver answers the first six
     // from its database (enum effect_query_kind).
     MESSAGE_QUERY_RUNS,
     MESSAGE_QUERY_RUN,
@@ -79,6 +79,10 @@ enum message_type {
     MESSAGE_QUERY_QUEUE,     // asks for the receiver's running and waiting runs
     MESSAGE_QUERY_PREFLIGHT, // asks what would prevent a job from starting on the receiver
     MESSAGE_QUERY_METRICS,   // requests one page of the receiver's metrics
+    MESSAGE_QUERY_COUNTS,    // asks how many runs of the listed jobs had each outcome
+    MESSAGE_CAUSE_CHANGED,   // the answer to a recent MESSAGE_QUERY_CAUSE has changed. Body: the cause.
+    // A third node's updates for a subscriber. Body: that node's id | the body of its MESSAGE_WATCH_EVENTS.
+    MESSAGE_WATCH_FORWARDED,
     MESSAGE_TYPE_COUNT,
 };
 
@@ -89,6 +93,8 @@ enum {
     MESSAGE_MALFORMED = 1,
     MESSAGE_LIST_MAX = 1024,
     MESSAGE_OFFLINE_MAX = 16,
+    MESSAGE_REFERRAL_MAX = 64,
+    MESSAGE_WATCHED_MAX = 64,
     MESSAGE_RANGE_MAX = 16,
     MESSAGE_OPEN_CAUSE_MAX = 256,
     MESSAGE_FINISHED_MAX = 2048,
@@ -118,10 +124,14 @@ struct message_unsupported {
 int message_unsupported_decode(struct bytes body, struct message_unsupported *ret) WARN_UNUSED;
 void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct buffer *out);
 
-// Decodes the body of MESSAGE_WATCH, which says how long the subscription lasts. A duration of 0 ends the
-// subscription.
-int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
-void message_watch_encode(uint32_t lease_ms, struct buffer *out);
+struct message_watch {
+    uint32_t lease_ms; // how long the subscription lasts; 0 ends it
+    // Further nodes whose updates the receiver is to forward; a view into the body
+    const struct node_id *nodes;
+    size_t node_count; // at most MESSAGE_WATCHED_MAX
+};
+int message_watch_decode(struct bytes body, struct message_watch *ret) WARN_UNUSED;
+void message_watch_encode(const struct message_watch *watch, struct buffer *out);
 
 enum {
     // Size of the digests with which two nodes compare run history. Eight bytes suffice: records are hashed
@@ -339,6 +349,7 @@ struct message_query {
     struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
     bool wants_jobs;               // in a METRICS query: also return the metrics of each job
     char after_job[NAME_JOB_SIZE]; // in a METRICS query: start after this job; "" for the first page
+    struct bytes jobs; // in a COUNTS query: job names, each followed by a NUL; a view into the body
 };
 // Decodes the body of a query. `type` must be one of MESSAGE_QUERY_*.
 int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
@@ -395,6 +406,11 @@ struct message_reply {
     const char *preflight_problem;  // for a PREFLIGHT query: why the job could not start, or ""; in the arena
     struct message_metrics metrics; // for a METRICS query: the requested page
     struct bytes history_end;       // where the node's history ends (node/ledger/history_end.h), or empty
+    // Online nodes that may know more about the job (node/core/query/query_targets.h); only in the last reply
+    const struct node_id *referrals;
+    size_t referral_count;
+    bool refers_to_all;
+    struct bytes counts; // for a COUNTS query: an encoded CONTROL_REPLY_TALLY
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

@@ -26,6 +26,7 @@ import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import membership  # noqa: E402
 import processes  # noqa: E402
+import queries  # noqa: E402
 import serf  # noqa: E402
 import serving  # noqa: E402
 import starts  # noqa: E402
@@ -359,6 +360,7 @@ def measure_successor(table, rounds):
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
+         "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "successor": measure_successor, "http": serving.measure,
@@ -369,6 +371,7 @@ def main():
     parser = argparse.ArgumentParser(description="compares katydid with minimal baseline programs")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--soak-minutes", type=float, default=25, help="for drain: how long faults are injected first")
+    parser.add_argument("--nodes", type=int, default=300, help="for fleet: the number of agents")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
     unknown = set(options.parts) - set(PARTS)
@@ -376,6 +379,7 @@ def main():
         parser.error(f"no such part: {' '.join(sorted(unknown))}")
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
+    parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     for name in options.parts or parts:
         print(f"== {name} (load {os.getloadavg()[0]:.1f})", flush=True)
         parts[name](table, options.rounds)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/client/queues.h"
+#include "node/cli/client/run_counts.h"
 #include "node/cli/doctor/fail_check.h"
 #include "node/cli/doctor/late_check.h"
 #include "node/cli/doctor/log_check.h"
@@ -11,8 +12,8 @@
 #include "node/ledger/run_outcome.h"
 
 enum {
-    RUN_COUNT_MAX = 2000,  // row limit of a fleet-wide history query
-    QUEUE_ENTRY_MAX = 100, // queue entries fetched per node
+    FAILURE_COUNT_MAX = 2000, // unsuccessful runs fetched from the whole fleet
+    QUEUE_ENTRY_MAX = 100,    // queue entries fetched per node
 };
 
 struct survey {
@@ -89,7 +90,7 @@ static void screen_queues(struct survey *survey)
         report_skipped(&survey->doctor->report, "the queues");
     for (size_t i = 0; i < survey->queues.entry_count; i++) {
         const struct control_queue_entry *entry = &survey->queues.entries[i];
-        struct job_facts *facts = entry->state == CONTROL_WAITING && entry->waited_ms >= FACTS_LATE_MS
+        struct job_facts *facts = entry->state == CONTROL_WAITING && entry->waited_ms >= RUN_LATE_MS
                                       ? find(survey, entry->job)
                                       : NULL;
         if (facts && (!facts->queued || entry->waited_ms > facts->queued->waited_ms))
@@ -97,28 +98,30 @@ static void screen_queues(struct survey *survey)
     }
 }
 
-static void screen_runs(struct survey *survey, bool failed)
+static void mark_suspect(void *survey, const char *job)
+{
+    struct job_facts *facts = find(survey, job);
+    if (facts)
+        facts->is_suspect = true;
+}
+
+// Finds the jobs whose runs need a closer look. Failures are fetched as signed records from all nodes. The
+// far more numerous other runs are searched by the nodes that store them.
+static void screen_runs(struct survey *survey)
 {
     struct doctor_context *doctor = survey->doctor;
     struct control_reply reply;
-    size_t count = 0;
     doctor_send(doctor, &(struct control_request){.kind = CONTROL_RUNS,
                                                   .since_ms = doctor->since_ms,
-                                                  .limit = RUN_COUNT_MAX,
-                                                  .failed = failed});
-    while (doctor_next(doctor, CONTROL_REPLY_RUN, &reply)) {
-        const struct control_run *row = &reply.is.run;
-        struct job_facts *facts = find(survey, row->job);
-        if (facts)
-            facts->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
-                                 run_reply_is_retrying(row) || row->duplicate_count ||
-                                 facts_late_ms(row, doctor->now_ms) >= FACTS_LATE_MS ||
-                                 (!row->task_count && row->output_bytes > facts->output_limit_bytes);
-        if (!row->is_task && ++count == RUN_COUNT_MAX)
-            report_skipped(&doctor->report,
-                           "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
-                           failed ? "failures" : "late starts", doctor_time(doctor, row->due_ms).text);
-    }
+                                                  .limit = FAILURE_COUNT_MAX,
+                                                  .failed = true});
+    while (doctor_next(doctor, CONTROL_REPLY_RUN, &reply))
+        mark_suspect(survey, reply.is.run.job);
+    const bool is_complete =
+        !doctor->timed_out &&
+        run_counts_fetch(&doctor->client, doctor->since_ms, mark_suspect, survey).is_complete;
+    if (!is_complete && !doctor->unreachable_count)
+        report_skipped(&doctor->report, "the recent runs of some jobs (`katydid doctor JOB` checks one)");
 }
 
 // ---- examining single jobs ----
@@ -229,8 +232,7 @@ static void examine_fleet(struct survey *survey)
     struct doctor_context *doctor = survey->doctor;
     struct rest rest = {0};
     size_t seen = 0, unhealthy = 0;
-    screen_runs(survey, false);
-    screen_runs(survey, true);
+    screen_runs(survey);
     for (enum urgency urgency = 0; urgency < HEALTHY; urgency++)
         for (struct job_facts *facts = survey->jobs; facts < survey->jobs + survey->count; facts++) {
             if (urgency_of(facts) != urgency || facts->is_reported)
@@ -268,7 +270,7 @@ static void add_summary(struct doctor_context *doctor, const struct job_facts *f
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
         bool counts = !row->is_task && row->last_due_ms >= doctor->since_ms;
         due_count += counts;
-        count += counts && row->status == LEDGER_OK && facts_late_ms(row, doctor->now_ms) < FACTS_LATE_MS;
+        count += counts && row->status == LEDGER_OK && run_reply_late_ms(row, doctor->now_ms) < RUN_LATE_MS;
     }
     if (count)
         report_ok(&doctor->report, "%s ok and on time", print_count(count, "run").text);

@@ -98,22 +98,6 @@ bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_con
            (facts->has_failed && row->last_due_ms >= facts->last_due_ms);
 }
 
-// Returns how late the run started, in ms. Returns 0 for a task of a sharded or rolling run (it may have to
-// wait for other tasks), a backfill (late by design), and a task's pending retry or a failed retry (reported
-// as such instead).
-int64_t facts_late_ms(const struct control_run *row, int64_t now_ms)
-{
-    const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
-    const bool is_backfill =
-        reason_find(row->reason, REASON_BACKFILL) ||
-        (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + FACTS_LATE_MS && row->attempt == 1);
-    if (!row->has_run || (row->is_task && !row->is_per_node) || row->count > 1 || is_backfill ||
-        (row->is_task && run_reply_is_retrying(row)) ||
-        (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))
-        return 0;
-    return MAX_OF(start_ms - row->due_ms - (int64_t)row->jitter_ms, 0);
-}
-
 void facts_advise_why(const struct job_facts *facts, struct doctor_context *doctor,
                       const struct control_run *row)
 {

@@ -9,7 +9,6 @@
 
 enum {
     FACTS_ROW_COUNT_MAX = 500, // at most this many scheduled runs are examined per job
-    FACTS_LATE_MS = 2000,      // a start delayed by more than this is reported
 };
 
 struct job_facts {
@@ -49,9 +48,6 @@ void facts_fetch_rows(struct job_facts *facts, struct doctor_context *doctor);
 // Returns true if the row is within the examined period, or is the job's latest failure, however old.
 bool facts_is_of_interest(const struct job_facts *facts, const struct doctor_context *doctor,
                           const struct control_run *row);
-// Returns how many ms later than planned (its due time plus jitter) the run started. If it has not started,
-// returns the delay so far. Returns 0 for kinds of run that are never reported as late.
-int64_t facts_late_ms(const struct control_run *row, int64_t now_ms);
 
 // These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.
 void facts_advise_why(const struct job_facts *facts, struct doctor_context *doctor,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/cli/output/queue_row.h"
+#include "node/ledger/run_outcome.h"
 
 enum {
     // `katydid why` returns the event-log entries at least this far around the requested time
@@ -132,7 +133,7 @@ static void add_queued(struct doctor_context *doctor, const struct job_facts *fa
 static void add_late(struct doctor_context *doctor, const struct job_facts *facts,
                      const struct control_run *row, size_t count)
 {
-    const int64_t late_ms = facts_late_ms(row, doctor->now_ms);
+    const int64_t late_ms = run_reply_late_ms(row, doctor->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
                             due = doctor_time(doctor, row->due_ms);
     AUTO_FREE char *head =
@@ -188,8 +189,8 @@ void late_check_job(struct doctor_context *doctor, const struct job_facts *facts
     const struct control_run *worst = NULL, *unconfirmed = NULL;
     size_t count = 0;
     for (const struct control_run *row = facts->rows; row < facts->rows + facts->row_count; row++) {
-        const int64_t late_ms = facts_late_ms(row, doctor->now_ms);
-        if (late_ms < FACTS_LATE_MS || row->due_ms < doctor->since_ms ||
+        const int64_t late_ms = run_reply_late_ms(row, doctor->now_ms);
+        if (late_ms < RUN_LATE_MS || row->due_ms < doctor->since_ms ||
             (facts->queued && row->status == LEDGER_OPEN))
             continue;
         if (!row->started_ms && row->node[0] && doctor_is_offline(doctor, row->node)) {
@@ -197,7 +198,7 @@ void late_check_job(struct doctor_context *doctor, const struct job_facts *facts
             continue;
         }
         count++;
-        worst = !worst || late_ms > facts_late_ms(worst, doctor->now_ms) ? row : worst;
+        worst = !worst || late_ms > run_reply_late_ms(worst, doctor->now_ms) ? row : worst;
     }
     if (facts->queued)
         add_waiting(doctor, facts);

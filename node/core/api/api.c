@@ -1,5 +1,6 @@
 #include "node/core/api/api.h"
 
+#include "node/core/api/run_counter.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
@@ -9,7 +10,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/state/query_id.h"
+#include "node/core/query/query_targets.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
 #include "node/ledger/row_accessors.h"
@@ -51,6 +52,7 @@ static const struct {
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},
     [CONTROL_EVENT_LOG] = {api_event_log, api_event_log_done},
+    [CONTROL_COUNTS] = {api_counts, api_counts_more},
 };
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
@@ -98,6 +100,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
     // rows and rows written while the clock was wrong.
     if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
         return;
+    if (answer->counter)
+        run_counter_on_record(answer, row);
     if (signer_check(api->jobs, row) == SIGNER_REFUSED)
         return;
     if (answer->stage == ANSWER_SEGMENTS)
@@ -151,6 +155,8 @@ static void finish_query(struct api *api, struct answer *answer)
         return;
     if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
         retired_on_reply(api->ingest, answer);
+    else if (answer->counter)
+        run_counter_on_rows(api, answer);
     else if (KINDS[answer->kind].finish)
         KINDS[answer->kind].finish(api, answer);
     else
@@ -159,9 +165,9 @@ static void finish_query(struct api *api, struct answer *answer)
 
 void api_query_latest(struct api *api, struct answer *answer)
 {
-    answer->query = answer->health_query = query_id_new(api->self, QUERY_API);
-    answer_start_timer(api->answers, answer);
-    answer->waiting = peer_query_latest(api->ingest, answer);
+    answer_begin_query(api->answers, answer);
+    answer->health_query = answer->query;
+    peer_query_latest(api->ingest, answer);
     if (!answer->waiting)
         finish_query(api, answer);
 }
@@ -173,6 +179,8 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
         return;
     if (silent_node)
         answer_unreachable(answer, silent_node);
+    if (answer->waiting == 1)
+        targets_ask_former_replicas(api->ingest, answer);
     if (--answer->waiting == 0)
         finish_query(api, answer);
 }
@@ -180,6 +188,18 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
 void api_rows_done(struct api *api, uint64_t query, bool failed)
 {
     api_peer_done(api, query, failed ? fleet_node_name(api->fleet, &api->self->id) : NULL);
+}
+
+static void continue_counting(struct api *api, struct answer *answer)
+{
+    CLEANUP(buffer_deinit) struct buffer counts = {0};
+    const uint64_t query = answer->counter->number;
+    run_counter_continue(api, answer, &counts);
+    const struct answer *request = counts.size ? answer_find(api->answers, query) : NULL;
+    if (!request)
+        return;
+    api_counts_received(api, request, buffer_view(&counts));
+    api_peer_done(api, query, NULL);
 }
 
 void api_tick(struct api *api)
@@ -198,8 +218,11 @@ void api_tick(struct api *api)
         [ANSWER_METRICS_QUERY] = api_metrics_more,
         [ANSWER_SETTLING] = api_status_ask,
         [ANSWER_METRICS_SEND] = api_metrics_list,
+        [ANSWER_COUNTING] = continue_counting,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
+        if (i >= api->answers->count) // the end of one request has ended another
+            continue;
         struct answer *answer = api->answers->items[i];
         if (!answer->poll_ms || api->self->now_ms < answer->poll_ms ||
             (answer->query && answer->stage != ANSWER_METRICS_QUERY))

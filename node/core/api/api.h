@@ -151,6 +151,13 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 void api_wait_done(struct api *api, struct answer *answer);
 // Checks whether the manual run that a client is waiting for has finished
 void api_wait_poll(struct api *api, struct answer *answer);
+bool api_wait_on_change(struct api *api, struct bytes body); // MESSAGE_CAUSE_CHANGED; false if malformed
+
+// api_counts.c
+void api_counts(struct api *api, uint64_t client, const struct control_request *request);
+void api_counts_more(struct api *api, struct answer *answer); // assigns the next jobs, or ends the request
+// Passes one node's counts, an encoded CONTROL_REPLY_TALLY, on to the client.
+void api_counts_received(struct api *api, const struct answer *answer, struct bytes counts);
 
 // api_run_rows.c
 // Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
@@ -244,9 +251,9 @@ void api_queue_done(struct api *api, struct answer *answer);
 
 // api_watch.c
 void api_watch(struct api *api, uint64_t client, const struct control_request *request);
-// These two functions handle a peer's subscription to our live events (MESSAGE_WATCH) and the events that a
-// peer sends us (MESSAGE_WATCH_EVENTS). Both return false if the message is malformed.
-bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body);
+// These two handle MESSAGE_WATCH_FORWARDED and MESSAGE_WATCH_EVENTS. Both return false if the message is
+// malformed.
+bool api_watch_receive_forwarded(struct api *api, const struct node_id *from, struct bytes body);
 bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body);
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from);
 // Sends a record that a local client submitted to the peers that subscribe to our live events

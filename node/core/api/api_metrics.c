@@ -12,7 +12,6 @@
 #include "node/core/query/node_metrics.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
 #include <stdio.h>
@@ -49,7 +48,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     struct answer *answer = answer_new(api->answers, client, request);
     struct answer_metrics *metrics = &answer->metrics;
     metrics->has_jobs = !request->without_jobs;
-    metrics->end_ms = answer->patience_ms = api->self->now_ms + TIMEOUT_MS;
+    metrics->end_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local || fleet_is_worker(api->fleet, &api->self->id) ? !is_own : !is_listed(api, node))
@@ -59,7 +58,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
             (struct answer_source){.node = node->id, .query_ms = can_reply ? api->self->now_ms : UINT64_MAX};
     }
     answer->stage = ANSWER_METRICS_QUERY;
-    answer->query = query_id_new(api->self, QUERY_API);
+    answer_begin_query(api->answers, answer);
     answer->waiting = 1; // count one extra pending reply, so that only api_metrics_more() can end the request
     answer->poll_ms = api->self->now_ms;
 }
@@ -198,9 +197,8 @@ static void query_node(struct api *api, struct answer *answer, struct answer_sou
     if (answer->metrics.has_jobs && is_late)
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     source->query_ms = UINT64_MAX;
-    answer->deadline_ms = MIN_OF(api->self->now_ms + QUERY_TIMEOUT_MS, answer->metrics.end_ms);
     if (!is_self(api, &source->node)) {
-        answer->waiting += peer_query_metrics(api->ingest, answer, &source->node, after);
+        peer_query_metrics(api->ingest, answer, &source->node, after);
         return;
     }
     CLEANUP(node_metrics_page_deinit) struct message_metrics page = {0};

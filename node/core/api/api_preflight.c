@@ -8,7 +8,6 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
 // At most this many nodes check a job; a sample is enough, as nodes tend to be alike
@@ -38,9 +37,9 @@ void api_preflight(struct api *api, uint64_t client, const struct control_reques
     struct node_id nodes[CHECK_NODES_MAX];
     size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
-    answer->waiting = count ? peer_query_preflight(api->ingest, answer, job, nodes, count) : 0;
+    answer_begin_query(api->answers, answer);
+    if (count)
+        peer_query_preflight(api->ingest, answer, job, nodes, count);
     if (!answer->waiting)
         answer_finish_anyway(api->answers, answer);
 }

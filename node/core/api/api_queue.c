@@ -8,7 +8,6 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/queue_view.h"
-#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "proto/peer/message.h"
 
@@ -33,9 +32,8 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
     if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
         queue_view_list(api->ingest->schedule,
                         &(struct queue_view){answer->job, answer->limit, forward_reply, &listener});
-    answer->query = query_id_new(api->self, QUERY_API);
-    answer_start_timer(api->answers, answer);
-    answer->waiting = peer_query_queues(api->ingest, answer, nodes, request->name_count);
+    answer_begin_query(api->answers, answer);
+    peer_query_queues(api->ingest, answer, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);
 }

@@ -97,8 +97,8 @@ void api_status_done(struct api *api, struct answer *answer)
         address_print(&api->self->addresses[i], listen_text[i]);
         listen[i] = listen_text[i];
     }
-    mark_silent(api, answer, answer->deadline_ms - QUERY_TIMEOUT_MS);
-    problems_find(api, answer->deadline_ms - QUERY_TIMEOUT_MS, answer->health_query, &problems);
+    mark_silent(api, answer, answer->asked_ms);
+    problems_find(api, answer->asked_ms, answer->health_query, &problems);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
     reply.is.status = (struct control_status){

@@ -1,4 +1,8 @@
 // api_wait.c - waits for a manual run to end, for `katydid run --wait`.
+//
+// The run's records are queried again whenever this node stores an outcome of the run, or one of the queried
+// nodes reports that it has (MESSAGE_CAUSE_CHANGED). A slow poll covers lost messages, and the outcomes that
+// leave no record: a node goes offline, or the request expires.
 #include "node/core/api/api.h"
 
 #include "crdt/job_table.h"
@@ -9,16 +13,18 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
 
-// Returns true if this node can learn how the run with this cause ends, which a worker can only for a job
-// that is pinned to it.
-static bool can_follow(const struct api *api, const struct hash *cause, const char *job)
+#include <stdio.h>
+#include <string.h>
+
+// Gets the name of the awaited job: `given`, or else the one in the run request. The name is "" if unknown.
+static void name_job(const struct api *api, const struct hash *cause, const char *given,
+                     char out[NAME_JOB_SIZE])
 {
     const struct table_run_request *row =
         table_find_run_request(&api->self->table, &(struct record_id){*cause});
-    char requested[NAME_JOB_SIZE] = "";
-    if (row)
-        name_join_job(row->body.namespace_name, row->body.name, requested);
-    return peer_query_may_ask(api->ingest, job[0] ? job : requested);
+    snprintf(out, NAME_JOB_SIZE, "%s", given);
+    if (row && !given[0])
+        name_join_job(row->body.namespace_name, row->body.name, out);
 }
 
 void api_wait(struct api *api, uint64_t client, const struct control_request *request)
@@ -28,18 +34,23 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
         answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
         return;
     }
-    if (!can_follow(api, &cause, request->job)) {
+    char job[NAME_JOB_SIZE];
+    name_job(api, &cause, request->job, job);
+    if (!peer_query_may_ask(api->ingest, job)) {
         answer_last(api->answers, client, 5,
                     "the run was requested, but a worker cannot follow it; run `katydid runs` on a peer");
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->cause = cause;
+    memcpy(answer->job, job, sizeof answer->job);
     api_wait_poll(api, answer);
 }
 
 enum {
-    ANSWER_WAIT_POLL_MS = 500,
+    ANSWER_WAIT_POLL_MS = 500, // the first interval; later ones are half the time waited so far
+    ANSWER_WAIT_POLL_MS_MAX = 5000,
+    ANSWER_WAIT_TASK_MS = 4, // pause between two queries for each task, since a query reads all tasks again
     // How long to keep waiting for news of a manual run after its request has expired
     ANSWER_WAIT_LONGEST_MS = 15000,
 };
@@ -65,6 +76,17 @@ static bool has_ended(struct api *api, const struct history_item *run)
            api_outcome_of(api, run).status != LEDGER_OPEN;
 }
 
+static void wait_longer(struct api *api, struct answer *answer, size_t task_count)
+{
+    const uint64_t now_ms = api->self->now_ms;
+    const uint64_t poll_ms = MIN_OF((now_ms - answer->began_ms) / 2, (uint64_t)ANSWER_WAIT_POLL_MS_MAX);
+    answer->stage = ANSWER_WAITING;
+    answer->rest_ms = now_ms + task_count * ANSWER_WAIT_TASK_MS;
+    answer->poll_ms =
+        answer->rest_ms + (answer->is_stale ? 0 : MAX_OF(poll_ms, (uint64_t)ANSWER_WAIT_POLL_MS));
+    history_deinit(&answer->history);
+}
+
 // Replies if the requested run has ended; otherwise schedules another poll.
 void api_wait_done(struct api *api, struct answer *answer)
 {
@@ -78,9 +100,7 @@ void api_wait_done(struct api *api, struct answer *answer)
         return;
     }
     if (!dues || !has_ended(api, dues)) {
-        answer->stage = ANSWER_WAITING;
-        answer->poll_ms = api->self->now_ms + ANSWER_WAIT_POLL_MS;
-        history_deinit(&answer->history);
+        wait_longer(api, answer, dues ? dues->task_count : 0);
         return;
     }
     api_reply_due(api, answer, dues, dues);
@@ -90,7 +110,17 @@ void api_wait_done(struct api *api, struct answer *answer)
 
 void api_wait_poll(struct api *api, struct answer *answer)
 {
-    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = answer->cause, .limit = 1};
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = answer->cause, .limit = 1};
     answer->stage = ANSWER_GATHERING;
+    answer->is_stale = false;
     peer_query_fleet(api->ingest, answer, &query);
+}
+
+bool api_wait_on_change(struct api *api, struct bytes body)
+{
+    if (body.size < HASH_SIZE)
+        return false;
+    answer_cause_changed(api->answers, (const struct hash *)body.data);
+    return true;
 }

@@ -1,7 +1,7 @@
 // api_watch.c - streams live events from the whole fleet to subscribed clients.
 //
 // Changes to members and jobs are visible in this node's own tables, but runs are not. While a client is
-// subscribed, this node therefore subscribes to the runs of every peer (query/subscriptions.h), under a lease
+// subscribed, this node therefore subscribes to the runs of every peer (watch_tree.h), under a lease
 // that expires if this node dies. Each peer reports only its own runs, unsigned, so the data is used for
 // display only.
 #include "node/core/api/api.h"
@@ -10,6 +10,7 @@
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/api/watch_tree.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -45,24 +46,6 @@ static struct control_reply watch_reply(const struct api *api, uint64_t dropped)
 }
 
 // --- member changes and peer subscriptions ---
-
-static void send_lease(struct api *api, const struct node_id *id, uint32_t lease_ms)
-{
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id) ||
-        fleet_is_worker(api->fleet, &api->self->id))
-        return;
-    message_watch_encode(lease_ms, &body);
-    (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
-}
-
-static void send_leases(struct api *api, uint32_t lease_ms)
-{
-    struct subscriptions *watch = &api->answers->watch;
-    for (size_t i = 0; i < watch->member_count; i++)
-        send_lease(api, &watch->members[i].id, lease_ms);
-    watch->renew_ms = api->self->now_ms + SUBSCRIPTIONS_RENEW_MS;
-}
 
 // Returns a hash of a node's state, so that changes can be detected and sent to watching clients. Clock
 // offsets and last-heard times are left out, because they change constantly.
@@ -112,7 +95,7 @@ static void report_members(struct api *api, bool is_first)
             continue;
         for (uint64_t client; (client = next_client(api, &at));)
             api_member_reply(api, client, node);
-        send_lease(api, &node->id, SUBSCRIPTIONS_LEASE_MS);
+        watch_tree_renew_node(api, &node->id);
     }
 }
 
@@ -125,7 +108,7 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
         return;
     api->answers->watch.is_watched = true;
     report_members(api, true);
-    send_leases(api, SUBSCRIPTIONS_LEASE_MS);
+    watch_tree_renew(api, SUBSCRIPTIONS_LEASE_MS);
 }
 
 // --- run notifications ---
@@ -180,24 +163,31 @@ void api_watch_forward(struct api *api, const struct message_list *updates, cons
     }
 }
 
-bool api_watch_subscribe(struct api *api, const struct node_id *from, struct bytes body)
-{
-    uint32_t lease_ms;
-    if (message_watch_decode(body, &lease_ms))
-        return false;
-    subscriptions_lease(&api->answers->watch, from,
-                        api->self->now_ms + MIN_OF(lease_ms, (uint32_t)SUBSCRIPTIONS_LEASE_MS));
-    return true;
-}
-
-bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body)
+static bool receive(struct api *api, const struct node_id *origin, const struct node_id *via,
+                    struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list updates;
     if (message_list_decode(body, &arena, &updates))
         return false;
-    api_watch_forward(api, &updates, from);
+    if (watch_tree_expects(api, origin, via))
+        api_watch_forward(api, &updates, origin);
     return true;
+}
+
+bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes body)
+{
+    if (!receive(api, from, &(struct node_id){0}, body))
+        return false;
+    watch_tree_forward(api, from, body);
+    return true;
+}
+
+bool api_watch_receive_forwarded(struct api *api, const struct node_id *from, struct bytes body)
+{
+    struct reader reader = reader_of(body);
+    const struct bytes origin = reader_bytes(&reader, NODE_ID_SIZE);
+    return !reader.failed && receive(api, (const struct node_id *)origin.data, from, reader.rest);
 }
 
 static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
@@ -275,7 +265,7 @@ static void expire_subscribers(struct api *api)
         if (watch->peers[i].until_ms <= api->self->now_ms)
             watch->peers[i] = watch->peers[--watch->peer_count];
     if (watch->is_watched && !next_client(api, &(size_t){0})) {
-        send_leases(api, 0);
+        watch_tree_renew(api, 0);
         watch->is_watched = false;
         watch->member_count = watch->job_count = 0;
         watch->fleet_drops = 0;
@@ -294,7 +284,7 @@ static void begin_second(struct api *api)
         // changes to our own node
         report_members(api, false);
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
-        send_leases(api, SUBSCRIPTIONS_LEASE_MS);
+        watch_tree_renew(api, SUBSCRIPTIONS_LEASE_MS);
 }
 
 void api_watch_tick(struct api *api)

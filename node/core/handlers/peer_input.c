@@ -8,6 +8,8 @@
 #include "gossip/random.h"
 #include "node/core/alerts/health_report.h"
 #include "node/core/api/api.h"
+#include "node/core/api/run_counter.h"
+#include "node/core/api/watch_tree.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
 #include "node/core/handlers/address_change.h"
@@ -161,6 +163,30 @@ static bool reply_unsupported(struct core *core, const struct node_id *to, uint8
     return true;
 }
 
+// The part of route_message() for queries, subscriptions and their replies.
+static bool route_query(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
+{
+    switch (type) {
+    case MESSAGE_UNSUPPORTED:
+        return peer_reply_unsupported(&core->api, from, body);
+    case MESSAGE_WATCH:
+        return watch_tree_subscribe(&core->api, from, body);
+    case MESSAGE_WATCH_EVENTS:
+        return api_watch_receive(&core->api, from, body);
+    case MESSAGE_WATCH_FORWARDED:
+        return api_watch_receive_forwarded(&core->api, from, body);
+    case MESSAGE_REPLY:
+        return peer_reply_received(&core->api, from, body);
+    case MESSAGE_CAUSE_CHANGED:
+        return api_wait_on_change(&core->api, body);
+    case MESSAGE_QUERY_COUNTS:
+        return run_counter_on_query(&core->api, from, body);
+    default:
+        return message_is_query(type) &&
+               peer_query_received(&core->ingest, from, (enum message_type)type, body);
+    }
+}
+
 // Passes a message to its handler. Returns false if it is malformed, in which case the link is closed.
 static bool route_message(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
 {
@@ -191,14 +217,6 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return takeover_on_request(&core->takeovers, from, body);
     case MESSAGE_TAKEOVER_REPLY:
         return takeover_on_reply(&core->takeovers, from, body);
-    case MESSAGE_UNSUPPORTED:
-        return peer_reply_unsupported(&core->api, from, body);
-    case MESSAGE_WATCH:
-        return api_watch_subscribe(&core->api, from, body);
-    case MESSAGE_WATCH_EVENTS:
-        return api_watch_receive(&core->api, from, body);
-    case MESSAGE_REPLY:
-        return peer_reply_received(&core->api, from, body);
     case MESSAGE_PROBE:
         handle_probe(core, from, body);
         return true;
@@ -225,8 +243,7 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_HEALTH_WANT:
         return health_report_received(&core->schedule, from, (enum message_type)type, body);
     default:
-        return message_is_query(type) &&
-               peer_query_received(&core->ingest, from, (enum message_type)type, body);
+        return route_query(core, from, type, body);
     }
 }
 
@@ -392,6 +409,7 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
     if (type == MESSAGE_PATH)
         return handle_path(core, link, body);
     link->message_ms = core->self.now_ms;
+    link->is_shared |= type != MESSAGE_REPLY;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;

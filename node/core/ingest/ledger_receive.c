@@ -11,6 +11,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger.h"
@@ -126,8 +127,10 @@ static void apply_item(void *context, const struct event_row *row)
         anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer,
                               row_last_due_ms(row) ? MIN_OF(row_last_due_ms(row), row_written_ms(row))
                                                    : row_written_ms(row));
-    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)
+    if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP) {
         provisional_forget(batch->ingest->ledger, row);
+        answer_cause_settled(batch->ingest->answers, batch->ingest->net, &row_occurrence(row)->cause);
+    }
 }
 
 struct screening {

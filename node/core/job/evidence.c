@@ -25,7 +25,7 @@ void evidence_reset(struct job *job)
 void evidence_on_ranked(struct jobs *jobs, struct job *job)
 {
     // The owner keeps its job until another node takes over, even if it no longer ranks among the replicas
-    if (job->ownership.role == OWNER_STATE_NONE && !owner_is_replica(jobs, job)) {
+    if ((job->spec.is_per_node || job->ownership.role == OWNER_STATE_NONE) && !owner_is_replica(jobs, job)) {
         job->evidence.replica_ms = 0;
     } else if (!job->evidence.replica_ms) {
         bool is_new = jobs->self->wall_ms - stamp_wall_ms(job->spec.since) < EVIDENCE_NEW_JOB_MS &&
@@ -80,6 +80,13 @@ static bool has_delivered(const struct contact_span *span, int64_t from_ms)
            !(span->is_silent && span->message_ms < from_ms);
 }
 
+// Returns the time since which the peer has been sending its new records of the job to this replica.
+static int64_t receiving_since_ms(const struct jobs *jobs, const struct job *job,
+                                  const struct contact_span *span)
+{
+    return MAX_OF(MAX_OF((int64_t)job->evidence.replica_ms, jobs->fleet->contacts.awake_ms), span->since_ms);
+}
+
 // Returns the time up to which a peer may have run the job without sending its records to this node.
 static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
                                const struct contact_span *span)
@@ -87,13 +94,36 @@ static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
     const struct evidence *evidence = &job->evidence;
     if (!evidence->replica_ms)
         return span->until_ms;
-    const int64_t from_ms =
-        MAX_OF(MAX_OF((int64_t)evidence->replica_ms, jobs->fleet->contacts.awake_ms), span->since_ms);
+    const int64_t from_ms = receiving_since_ms(jobs, job, span);
     if (has_delivered(span, from_ms))
         return EVIDENCE_COMPLETE;
     const int64_t until_ms = MIN_OF(span->until_ms, from_ms);
     const bool is_covered = evidence->takeover_ms && from_ms <= (int64_t)evidence->takeover_ms;
     return is_covered ? MIN_OF(until_ms, evidence->known.horizon_ms) : until_ms;
+}
+
+// Returns true if no job of this name can have had records at monotonic time `at_ms`.
+static bool is_before_job(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    return job->incarnation == 1 && jobs_definition(jobs, job)->version == 1 &&
+           to_wall_ms(jobs->self, at_ms) < stamp_wall_ms(job->spec.since);
+}
+
+bool evidence_has_records(const struct jobs *jobs, const struct job *job, const struct node_id *node)
+{
+    const struct contact_span span = contact_history_get(jobs->fleet, node);
+    if (span.is_silent || !span.is_alive)
+        return false;
+    const int64_t from_ms = receiving_since_ms(jobs, job, &span);
+    return has_delivered(&span, from_ms) ||
+           (job->evidence.replica_ms == 1 && is_before_job(jobs, job, from_ms));
+}
+
+bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const struct node_id *node)
+{
+    const struct contact_span span = contact_history_get(jobs->fleet, node);
+    return span.is_alive && span.until_ms - span.since_ms < EVIDENCE_SYNC_MS &&
+           !is_before_job(jobs, job, span.since_ms);
 }
 
 static bool is_skipped(const struct jobs *jobs, const struct job *job, const struct survey *survey,

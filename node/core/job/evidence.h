@@ -92,6 +92,12 @@ enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *jo
                                    int64_t at_ms);
 // Like evidence_judge() with evidence_horizon_ms().
 enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns true if this replica has the records of the job that the online `node` holds: anti-entropy has had
+// time to deliver them, or the job is younger than the contact. A takeover does not count, as it brings only
+// recent records.
+bool evidence_has_records(const struct jobs *jobs, const struct job *job, const struct node_id *node);
+// Returns true if `node` came into contact so recently that the job's replicas may not have noticed it yet.
+bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 // Returns the name of a node that may know more about the job, or "" if there is none.
 const char *evidence_awaited_name(const struct jobs *jobs, const struct job *job);
 

@@ -96,6 +96,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
+        evidence_on_ranked(takeovers->jobs, job);
         own_per_node(takeovers, job);
         job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);

@@ -1,10 +1,6 @@
 #include "node/core/query/peer_query.h"
 
-#include "crdt/directory_node.h"
-#include "crdt/hlc_stamp.h"
-#include "crdt/node_directory.h"
 #include "crdt/table_record.h"
-#include "gossip/gossip.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
 #include "node/core/effect.h"
@@ -15,6 +11,8 @@
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/query/query_targets.h"
+#include "node/core/query/query_window.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
 #include "node/core/run/local_runs.h"
@@ -27,7 +25,6 @@
 #include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
-#include "proto/record/definition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,43 +54,12 @@ void peer_query_deinit(struct ingest *ingest)
     free(ingest->queries);
 }
 
-// Returns true if `member` cannot have written any records of the job itself, and so holds at most copies.
-// That is the case if the job was already pinned to a different node when the member was last heard from, and
-// that different node is online.
-static bool has_only_copies(const struct ingest *ingest, const struct job *job,
-                            const struct members_node *member)
-{
-    const struct definition *definition = jobs_definition(ingest->jobs, job);
-    const int64_t heard_ms = ingest->self->wall_ms - (int64_t)(ingest->self->now_ms - member->contact_ms);
-    bool was_pinned =
-        definition->version == 1 || (member->contact_ms && stamp_wall_ms(definition->stamp) < heard_ms);
-    struct owner_rank rank;
-    if (!definition->node[0] || !was_pinned ||
-        strcmp(definition->node, fleet_node_name(ingest->fleet, &member->id)) == 0)
-        return false;
-    owner_rank(ingest->jobs, job, NULL, 0, &rank);
-    return !rank.none_eligible;
-}
-
 bool peer_query_may_ask(const struct ingest *ingest, const char *name)
 {
     if (!fleet_is_worker(ingest->fleet, &ingest->self->id))
         return true;
     const struct job *job = jobs_find(ingest->jobs, name);
     return job && job->row && owner_is_replica(ingest->jobs, job);
-}
-
-// Returns true if the unreachable node may store records that the query needs, so that the answer may be
-// incomplete. For a query about one job, this is the case if the node may have been one of the job's
-// replicas. Nodes that were dropped from the gossip member list are ignored.
-static bool may_know_more(const struct ingest *ingest, const char *name, const struct node_id *id)
-{
-    const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
-    const struct members_node *member = gossip_find(ingest->fleet->gossip, id);
-    if (!member || !worker_may_be_asked(ingest->jobs, id, MESSAGE_QUERY_RUNS, name))
-        return false;
-    return !job || !job->row || job->spec.is_per_node ||
-           (owner_may_store(ingest->jobs, job, id) && !has_only_copies(ingest, job, member));
 }
 
 // Finds the single node to query for a job's latest result. Returns false if all nodes must be queried.
@@ -118,76 +84,31 @@ static const enum message_type HISTORY_TYPES[] = {
     [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
 };
 
-uint64_t peer_query_link(const struct ingest *ingest, const struct node_id *node)
-{
-    const struct link *link = links_find_node(ingest->net, node);
-    return link && link->is_open ? link->id : 0;
-}
-
-void peer_query_send(struct ingest *ingest, const struct answer *answer, struct answer_peer *peer)
-{
-    (void)links_send(ingest->net, &peer->node, (enum message_type)peer->type, buffer_view(&answer->request));
-    peer->link = peer_query_link(ingest, &peer->node);
-    peer->check_ms = ingest->self->now_ms + PEER_QUERY_CHECK_MS;
-    peer->is_lost = false;
-}
-
 static bool looks_for_runs(enum effect_query_kind kind)
 {
     return kind == EFFECT_QUERY_RUNS || kind == EFFECT_QUERY_RUN || kind == EFFECT_QUERY_DUE;
 }
 
-static bool is_asked(const struct ingest *ingest, const struct directory_node *node, enum message_type type,
-                     const char *job)
+// Sends the query to the nodes in `only`, or if there are none, to those that may know something.
+static void query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
+                        const struct node_id *only, size_t only_count)
 {
-    return links_may_send(ingest->net, &node->id, type) &&
-           !(node->is_worker && fleet_is_worker(ingest->fleet, &ingest->self->id)) &&
-           worker_may_be_asked(ingest->jobs, &node->id, (uint8_t)type, job);
-}
-
-// Sends the query to all peers, or to those in `only` if it is not empty. Returns the number of replies to
-// expect.
-static size_t query_peers(struct ingest *ingest, struct answer *answer, const struct message_query *message,
-                          const struct node_id *only, size_t only_count)
-{
-    struct answers *answers = ingest->answers;
-    size_t sent = 0;
+    if (answer->local)
+        return;
     if (!peer_query_may_ask(ingest, message->job[0] ? message->job : answer->job)) {
         answer->is_own_only = true;
-        return 0;
+        return;
     }
     const bool is_about_state = message->type == MESSAGE_QUERY_STATUS ||
                                 message->type == MESSAGE_QUERY_QUEUE ||
                                 message->type == MESSAGE_QUERY_PREFLIGHT;
     if (is_about_state && fleet_is_worker(ingest->fleet, &ingest->self->id))
-        return 0; // the job is pinned to this node, which knows its state best
-    buffer_clear(&answer->request);
-    message_query_encode(message, &answer->request);
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
-        enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
-        if (node_id_equal(&node->id, &ingest->self->id) || node->is_revoked || state == FLEET_LEFT ||
-            (only_count && !node_id_is_among(&node->id, only, only_count)) ||
-            !is_asked(ingest, node, message->type, answer->job))
-            continue;
-        if (state == FLEET_DEAD || state == FLEET_UNHEARD) {
-            if ((only_count && message->type == MESSAGE_QUERY_QUEUE) ||
-                may_know_more(ingest, answer->job, &node->id))
-                answer_unreachable(answer, node->name);
-            continue;
-        }
-        struct answer_peer peer = {.query = message->number,
-                                   .node = node->id,
-                                   .type = (uint8_t)message->type,
-                                   .resends_left = QUERY_RESEND_COUNT_MAX};
-        peer_query_send(ingest, answer, &peer);
-        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) = peer;
-        sent++;
-    }
-    return sent;
+        return; // the job is pinned to this node, which knows its state best
+    targets_query(ingest, answer, message, only, only_count);
 }
 
-// Sends a disk query to the peers as well. Returns the number of replies to expect.
-static size_t forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
+// Sends a disk query to the peers as well.
+static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
 {
     assert(query->kind < COUNT_OF(HISTORY_TYPES));
     struct message_query message = {.type = HISTORY_TYPES[query->kind],
@@ -206,7 +127,7 @@ static size_t forward_query(struct ingest *ingest, struct answer *answer, const 
     struct owner_rank replicas = {0};
     if (job && job->row && (!job->spec.is_per_node || answer->only_replicas))
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
-    return query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
+    query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }
 
 // Appends the local runs of `job` ("" for all) that have started and have no result yet. Call when a disk
@@ -227,9 +148,9 @@ static void add_live_runs(const struct ingest *ingest, const char *job, struct a
 
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer->query = query->query = query_id_new(ingest->self, QUERY_API);
+    answer_begin_query(ingest->answers, answer);
+    query->query = answer->query;
     answer->waiting = 1;
-    answer_start_timer(ingest->answers, answer);
     answer->unreachable_count = 0;
     answer->live_count = 0;
     if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))
@@ -240,30 +161,29 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     ledger_flush(ingest->runs);
     outbox_query(&ingest->self->outbox, query);
     if (!answer->local)
-        answer->waiting += forward_query(ingest, answer, query);
+        forward_query(ingest, answer, query);
 }
 
-size_t peer_query_latest(struct ingest *ingest, struct answer *answer)
+void peer_query_latest(struct ingest *ingest, struct answer *answer)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_STATUS, .failed = answer->failed};
     struct node_id owner;
     memcpy(message.job, answer->job, sizeof message.job);
-    return answer->local ? 0
-                         : query_peers(ingest, answer, &message, &owner, find_owner(ingest, answer, &owner));
+    query_peers(ingest, answer, &message, &owner, find_owner(ingest, answer, &owner));
 }
 
-size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
-                         size_t count)
+void peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
+                       size_t count)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_QUEUE, .limit = answer->limit};
     memcpy(message.job, answer->job, sizeof message.job);
-    return answer->local ? 0 : query_peers(ingest, answer, &message, nodes, count);
+    query_peers(ingest, answer, &message, nodes, count);
 }
 
-size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
-                            const struct node_id *nodes, size_t count)
+void peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
+                          const struct node_id *nodes, size_t count)
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
@@ -274,23 +194,19 @@ size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const 
     message_list_encode(&definition, 1, &body);
     for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
         (void)links_send(ingest->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
-    return query_peers(ingest, answer, &message, nodes, count);
+    query_peers(ingest, answer, &message, nodes, count);
 }
 
-bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, const struct node_id *node,
+void peer_query_metrics(struct ingest *ingest, struct answer *answer, const struct node_id *node,
                         const char *after)
 {
-    struct answers *answers = ingest->answers;
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_METRICS, .wants_jobs = after != NULL};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(message.after_job, sizeof message.after_job, "%s", after ? after : "");
     message_query_encode(&message, &body);
-    bool is_sent = links_send(ingest->net, node, message.type, buffer_view(&body));
-    if (is_sent)
-        *APPEND(answers->peers, answers->peer_count, answers->peer_capacity) =
-            (struct answer_peer){.query = message.number, .node = *node, .type = (uint8_t)message.type};
-    return is_sent;
+    (void)query_window_add(ingest, answer, node, MESSAGE_QUERY_METRICS, buffer_view(&body));
+    query_window_advance(ingest);
 }
 
 // --- answering peers ---
@@ -339,6 +255,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
         send_reply(ingest, &incoming, &reply);
         reply.latest_count = 0;
     }
+    struct node_id referrals[MESSAGE_REFERRAL_MAX];
+    targets_refer(ingest, message->job, true, referrals, &reply);
     reply.done = true;
     send_reply(ingest, &incoming, &reply);
 }
@@ -413,6 +331,9 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
         APPEND(ingest->queries, ingest->query_count, ingest->query_capacity);
     *incoming = (struct peer_query_incoming){
         .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
+    incoming->wants_executors = kind != EFFECT_QUERY_CAUSE;
+    if (kind == EFFECT_QUERY_CAUSE && links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
+        answer_add_waiter(ingest->answers, from, &message->cause);
     memcpy(incoming->job, message->job, sizeof incoming->job);
     struct effect_query query = {.query = incoming->query,
                                  .kind = kind,
@@ -534,23 +455,6 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
     return true;
 }
 
-// Lists the nodes that this node cannot reach and that may store records of the job. The list is sent to the
-// requesting node, which may have joined too late to know these nodes and would otherwise report its answer
-// as complete.
-static size_t find_offline(const struct ingest *ingest, const char *job,
-                           struct node_id out[MESSAGE_OFFLINE_MAX])
-{
-    const struct members *members = gossip_members(ingest->fleet->gossip);
-    size_t count = 0;
-    for (size_t i = 0; i < members->count && count < MESSAGE_OFFLINE_MAX; i++) {
-        const struct members_node *member = members->nodes[i];
-        if (member->state != MEMBERS_LEFT && !members_is_trusted(member) &&
-            may_know_more(ingest, job, &member->id))
-            out[count++] = member->id;
-    }
-    return count;
-}
-
 bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
 {
     struct peer_query_incoming *incoming = find_incoming(ingest, query);
@@ -559,10 +463,12 @@ bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
     flush_held(ingest, incoming);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
-    struct node_id offline[MESSAGE_OFFLINE_MAX];
+    struct node_id offline[MESSAGE_OFFLINE_MAX], referrals[MESSAGE_REFERRAL_MAX];
     struct message_reply reply = {
         .done = true, .live = live, .live_started_ms = started_ms, .offline = offline};
-    reply.offline_count = find_offline(ingest, incoming->job, offline);
+    reply.offline_count = targets_find_offline(ingest, incoming->job, offline);
+    targets_refer(ingest, incoming->job, incoming->wants_executors && is_shown_all(ingest, incoming),
+                  referrals, &reply);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     for (; is_shown_all(ingest, incoming) && reply.live_count < incoming->live_count; reply.live_count++) {
         live[reply.live_count] = incoming->live[reply.live_count].run;

@@ -12,7 +12,6 @@
 #include "proto/peer/message.h"
 
 struct answer;
-struct answer_peer;
 struct effect_query;
 struct event_row;
 struct frame;
@@ -22,7 +21,6 @@ struct job;
 enum {
     PEER_QUERY_LATEST_COUNT = 256,    // maximum jobs per reply message
     PEER_QUERY_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
-    PEER_QUERY_CHECK_MS = 500,        // how often the link of an unanswered query is checked
     PEER_QUERY_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
 };
 
@@ -39,33 +37,28 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     struct hash last;             // id of the last buffered record; avoids buffering a record twice
     struct answer_live_run *live; // owned; the runs that were in progress during the query
     size_t live_count;
+    bool wants_executors; // see targets_refer()
 };
 
 void peer_query_deinit(struct ingest *ingest);
 
-// Assigns a query id and sends the query to the local disk and, unless the request is local, to all other
-// nodes.
+// Assigns a query id and sends the query to the local disk and, unless the request is local, to the nodes
+// that may know more (query/query_targets.h). Like the next functions, counts the replies to expect in
+// answer->waiting.
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query);
 // Asks the nodes that own the jobs for the latest result of answer->job, or of all jobs if none is given. If
-// answer->failed is set, asks only for failures. Returns the number of replies to expect.
-size_t peer_query_latest(struct ingest *ingest, struct answer *answer);
-// Asks `nodes`, or all peers if `count` is 0, for the contents of their run queues. Returns the number of
-// replies to expect.
-size_t peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
-                         size_t count);
+// answer->failed is set, asks only for failures.
+void peer_query_latest(struct ingest *ingest, struct answer *answer);
+// Asks `nodes`, or all peers if `count` is 0, for the contents of their run queues.
+void peer_query_queues(struct ingest *ingest, struct answer *answer, const struct node_id *nodes,
+                       size_t count);
 // Sends the job's definition to `nodes` and asks each to check whether it could run the job (a preflight
-// check). Returns the number of replies to expect.
-size_t peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
-                            const struct node_id *nodes, size_t count);
+// check).
+void peer_query_preflight(struct ingest *ingest, struct answer *answer, const struct job *job,
+                          const struct node_id *nodes, size_t count);
 
-// Sends the request's current query to one peer, and notes in `peer` which link carried it.
-void peer_query_send(struct ingest *ingest, const struct answer *answer, struct answer_peer *peer);
-// Returns the id of the open link that is used for the node, or 0 if there is none.
-uint64_t peer_query_link(const struct ingest *ingest, const struct node_id *node);
-
-// Requests one page of metrics (see node_metrics_page) from a node. Returns false if the node cannot be
-// reached.
-bool peer_query_metrics(struct ingest *ingest, const struct answer *answer, const struct node_id *node,
+// Requests one page of metrics (see node_metrics_page) from a node.
+void peer_query_metrics(struct ingest *ingest, struct answer *answer, const struct node_id *node,
                         const char *after);
 
 // Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.

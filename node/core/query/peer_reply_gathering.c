@@ -6,8 +6,9 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/query/query_targets.h"
+#include "node/core/query/query_window.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "proto/base/arena.h"
@@ -22,36 +23,48 @@
 static void finish_peer(struct api *api, size_t at, bool has_failed)
 {
     const struct answer_peer peer = api->answers->peers[at];
-    api->answers->peers[at] = api->answers->peers[--api->answers->peer_count];
+    query_window_remove(api->ingest, at);
     api_peer_done(api, peer.query, has_failed ? fleet_node_name(api->fleet, &peer.node) : NULL);
 }
 
 // Returns true if the peer's reply is overdue, but probably on its way.
-static bool is_only_slow(const struct api *api, const struct answer *answer, const struct answer_peer *peer)
+static bool is_only_slow(const struct api *api, const struct answer_peer *peer)
 {
-    if (api->self->now_ms >= answer->patience_ms || !fleet_is_counted(api->fleet, &peer->node))
+    if (api->self->now_ms >= peer->sent_ms + QUERY_PATIENCE_MS || !fleet_is_counted(api->fleet, &peer->node))
         return false;
     if (gossip_is_lossy(api->fleet->gossip))
         return true;
     const struct link *link = links_find_node(api->net, &peer->node);
-    return link && link->received_ms + QUERY_TIMEOUT_MS > answer->deadline_ms;
+    return link && link->received_ms > peer->sent_ms;
+}
+
+static bool has_timed_out(const struct api *api, const struct answer *answer, const struct answer_peer *peer)
+{
+    const uint64_t now_ms = api->self->now_ms;
+    if (answer->kind == CONTROL_METRICS && now_ms >= answer->metrics.end_ms)
+        return true;
+    if (peer->is_queued)
+        return now_ms >= answer->asked_ms + QUERY_WINDOW_WAIT_MS;
+    // A wait repeats its query anyway, and a preflight check is only advisory.
+    const bool is_patient = answer->kind != CONTROL_WAIT && answer->kind != CONTROL_PREFLIGHT;
+    return now_ms >= peer->sent_ms + QUERY_TIMEOUT_MS && !(is_patient && is_only_slow(api, peer));
 }
 
 // Sends the query again if its link has closed or was replaced. Returns false if there is no point in
 // waiting.
-static bool follow_link(struct api *api, const struct answer *answer, struct answer_peer *peer)
+static bool follow_link(struct api *api, struct answer_peer *peer)
 {
-    if (!peer->is_lost && api->self->now_ms < peer->check_ms)
+    if (peer->is_queued || (!peer->is_lost && api->self->now_ms < peer->check_ms))
         return true;
-    const uint64_t link = peer_query_link(api->ingest, &peer->node);
-    peer->check_ms = api->self->now_ms + PEER_QUERY_CHECK_MS;
+    const uint64_t link = query_window_link(api->ingest, &peer->node);
+    peer->check_ms = api->self->now_ms + QUERY_WINDOW_CHECK_MS;
     peer->link = peer->link ? peer->link : link;
     if (!peer->is_lost && (!link || link == peer->link))
         return true;
     if (!peer->resends_left || !fleet_is_counted(api->fleet, &peer->node))
         return !peer->is_lost;
     peer->resends_left--;
-    peer_query_send(api->ingest, answer, peer);
+    query_window_send(api->ingest, peer);
     return true;
 }
 
@@ -62,10 +75,18 @@ void peer_reply_tick(struct api *api)
             continue;
         struct answer_peer *peer = &api->answers->peers[i];
         const struct answer *answer = answer_find(api->answers, peer->query);
-        if (!answer || (answer_is_late(api->answers, peer->query) && !is_only_slow(api, answer, peer)) ||
-            !follow_link(api, answer, peer))
+        if (!answer || has_timed_out(api, answer, peer) || !follow_link(api, peer))
             finish_peer(api, i, true);
     }
+    query_window_advance(api->ingest);
+}
+
+uint64_t peer_reply_deadline_ms(const struct api *api)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (size_t i = 0; i < api->answers->peer_count; i++)
+        next_ms = MIN_OF(next_ms, api->answers->peers[i].check_ms);
+    return next_ms;
 }
 
 void peer_reply_disconnected(struct api *api, const struct node_id *node)
@@ -179,6 +200,10 @@ static bool apply_reply(struct api *api, uint8_t type, const struct message_repl
     case MESSAGE_QUERY_PREFLIGHT:
         api_preflight_received(api, answer, reply->preflight_problem, from);
         return true;
+    case MESSAGE_QUERY_COUNTS:
+        if (reply->done)
+            api_counts_received(api, answer, reply->counts);
+        return reply->done;
     default:
         apply_rows(api, reply, from);
         return reply->done;
@@ -193,6 +218,9 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     size_t at = is_well_formed ? find_peer(api, reply.number, from) : SIZE_MAX;
     if (at != SIZE_MAX)
         api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
+    struct answer *answer = at != SIZE_MAX ? answer_find(api->answers, reply.number) : NULL;
+    if (answer && api->answers->peers[at].is_replica && !is_limited(api, from))
+        targets_follow(api->ingest, answer, &reply);
     if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &reply, from) &&
         (at = find_peer(api, reply.number, from)) != SIZE_MAX)
         finish_peer(api, at, false);

@@ -13,6 +13,7 @@ struct node_id;
 
 // Repeats lost queries, and stops waiting for peers whose reply is overdue. Call after every event.
 void peer_reply_tick(struct api *api);
+uint64_t peer_reply_deadline_ms(const struct api *api); // when that is next needed, or UINT64_MAX
 // Marks the queries to the node as lost, because its last link has closed.
 void peer_reply_disconnected(struct api *api, const struct node_id *node);
 // Handles MESSAGE_REPLY, the reply to a query. Returns false if it is malformed.

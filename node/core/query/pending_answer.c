@@ -2,7 +2,9 @@
 
 #include "node/core/event.h"
 #include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/links.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -25,7 +27,13 @@ static void answer_free(struct answer *answer)
     free(answer->puts);
     output_chain_deinit(&answer->output);
     free(answer->unreachable);
-    buffer_deinit(&answer->request);
+    buffer_deinit(&answer->targets.request);
+    free(answer->targets.nodes);
+    if (answer->counter) {
+        buffer_deinit(&answer->counter->jobs);
+        free(answer->counter->ends);
+    }
+    free(answer->counter);
     free(answer->live);
     free(answer->metrics.sources);
     free(answer->metrics.statuses);
@@ -42,7 +50,10 @@ void answers_deinit(struct answers *answers)
     for (size_t i = 0; i < answers->count; i++)
         answer_free(answers->items[i]);
     free(answers->items);
+    while (answers->peer_count)
+        answer_remove_peer(answers, answers->peer_count - 1);
     free(answers->peers);
+    free(answers->waiters);
     subscriptions_deinit(&answers->watch);
     *answers = (struct answers){0};
 }
@@ -51,6 +62,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
 {
     struct answer *answer = base_alloc(1, sizeof *answer);
     answer->client = client;
+    answer->began_ms = answers->self->now_ms;
     answer->kind = request->kind;
     snprintf(answer->job, sizeof answer->job, "%s", request->job);
     snprintf(answer->run_prefix, sizeof answer->run_prefix, "%s", request->run);
@@ -74,7 +86,7 @@ void answer_end(struct answers *answers, struct answer *answer)
             SORTED_REMOVE(answers->items, answers->count, i);
     for (size_t i = answers->peer_count; answer->query && i-- > 0;)
         if (answers->peers[i].query == answer->query)
-            answers->peers[i] = answers->peers[--answers->peer_count];
+            answer_remove_peer(answers, i);
     answer_free(answer);
 }
 
@@ -149,17 +161,18 @@ void answer_unreachable(struct answer *answer, const char *name)
     snprintf(answer->unreachable[answer->unreachable_count++], NAME_SIZE, "%s", name);
 }
 
-bool answer_is_late(const struct answers *answers, uint64_t query)
+void answer_begin_query(struct answers *answers, struct answer *answer)
 {
-    const struct answer *answer = answer_find(answers, query);
-    return !answer || answers->self->now_ms >= answer->deadline_ms;
+    answer->query = query_id_new(answers->self, QUERY_API);
+    answer->asked_ms = answers->self->now_ms;
+    answer->waiting = answer->targets.count = 0;
+    answer->targets.may_grow = false;
 }
 
-void answer_start_timer(const struct answers *answers, struct answer *answer)
+void answer_remove_peer(struct answers *answers, size_t at)
 {
-    answer->deadline_ms = answers->self->now_ms + QUERY_TIMEOUT_MS;
-    // The wait for a manual run repeats its query anyway.
-    answer->patience_ms = answer->kind == CONTROL_WAIT ? 0 : answers->self->now_ms + QUERY_PATIENCE_MS;
+    buffer_deinit(&answers->peers[at].request);
+    SORTED_REMOVE(answers->peers, answers->peer_count, at);
 }
 
 static void finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
@@ -196,15 +209,47 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer)
     finish(answers, answer, 0);
 }
 
-// Wakes the clients that are waiting for the outcome of the run request with id `cause`. The outcome is read
-// from disk in the next step of the event loop, by a query that sees all writes queued before it.
-void answer_cause_settled(struct answers *answers, const struct hash *cause)
+// --- waiting for a run ---
+
+// The outcome is read from disk, by a query that sees all writes queued before it.
+void answer_cause_changed(struct answers *answers, const struct hash *cause)
 {
-    for (size_t i = 0; !hash_is_zero(cause) && i < answers->count; i++) {
+    for (size_t i = 0; i < answers->count; i++) {
         struct answer *answer = answers->items[i];
-        if (answer->stage == ANSWER_WAITING && !answer->query && hash_equal(&answer->cause, cause))
-            answer->poll_ms = answers->self->now_ms;
+        if (!hash_equal(&answer->cause, cause))
+            continue;
+        answer->is_stale = true;
+        if (answer->stage == ANSWER_WAITING && !answer->query)
+            answer->poll_ms = MAX_OF(answers->self->now_ms, answer->rest_ms);
     }
+}
+
+void answer_cause_settled(struct answers *answers, struct net *net, const struct hash *cause)
+{
+    if (hash_is_zero(cause))
+        return;
+    answer_cause_changed(answers, cause);
+    for (size_t i = answers->waiter_count; i-- > 0;) {
+        const struct answer_waiter *waiter = &answers->waiters[i];
+        const bool has_expired = answers->self->now_ms >= waiter->until_ms;
+        if (!has_expired && !hash_equal(&waiter->cause, cause))
+            continue;
+        if (!has_expired)
+            (void)links_send(net, &waiter->node, MESSAGE_CAUSE_CHANGED, bytes_of(cause->b, sizeof cause->b));
+        SORTED_REMOVE(answers->waiters, answers->waiter_count, i);
+    }
+}
+
+void answer_add_waiter(struct answers *answers, const struct node_id *node, const struct hash *cause)
+{
+    for (size_t i = answers->waiter_count; i-- > 0;) {
+        const struct answer_waiter *waiter = &answers->waiters[i];
+        if ((hash_equal(&waiter->cause, cause) && node_id_equal(&waiter->node, node)) ||
+            (i == 0 && answers->waiter_count == ANSWER_WAITER_COUNT_MAX))
+            SORTED_REMOVE(answers->waiters, answers->waiter_count, i);
+    }
+    *APPEND(answers->waiters, answers->waiter_count, answers->waiter_capacity) =
+        (struct answer_waiter){*cause, *node, answers->self->now_ms + ANSWER_WAITER_MS};
 }
 
 // --- logs ---

@@ -22,13 +22,14 @@
 
 struct event_row;
 struct history_page;
+struct net;
 
 enum answer_stage {
     ANSWER_GATHERING,     // receiving rows
     ANSWER_SEGMENTS,      // receiving a page of run output
     ANSWER_SENDING,       // sending a page of run output to a slow client
     ANSWER_FOLLOWING,     // streaming the output of a local run in progress
-    ANSWER_WAITING,       // waiting for a manually started run to end; polls periodically
+    ANSWER_WAITING,       // waiting for a manually started run to end
     ANSWER_POLLING,       // following the output of a remote run by polling once per second
     ANSWER_LISTING,       // sending the job list, one batch per event loop step
     ANSWER_FOLDING,       // looking up the last run of a per-node job
@@ -42,6 +43,7 @@ enum answer_stage {
     ANSWER_METRICS_QUERY, // querying the nodes for metrics, in batches
     ANSWER_METRICS_SEND,  // sending the collected metrics, in batches
     ANSWER_SETTLING,      // waiting to hear from nodes that have just started
+    ANSWER_COUNTING,      // about to count the next runs, or to report the counts
     ANSWER_STAGE_COUNT,
 };
 
@@ -91,6 +93,29 @@ struct answer_last_run {     // the last run of a per-node job as a whole, for a
     struct reason reason;
 };
 
+struct answer_targets {    // the nodes to which the current query has gone (query/query_targets.h)
+    struct buffer request; // owned; the encoded query, for further nodes
+    uint8_t type;          // its enum message_type
+    struct node_id *nodes; // owned, sorted
+    size_t count, capacity;
+    bool may_grow; // referrals are followed
+};
+
+struct answer_counter { // progress of counting the runs of some jobs (api/run_counter.h)
+    struct node_id requester;
+    uint64_t number;    // the requester's query id
+    struct buffer jobs; // owned; names, each followed by a NUL
+    size_t offset;      // where the current job's name starts
+    bool names_troubled;
+    bool is_troubled, is_incomplete; // about the current job
+    bool has_sent_progress;
+    struct history_page_end *ends; // owned, newest first; where the runs and ranges of the current page end
+    size_t end_count, end_capacity;
+    struct control_tally tally;
+    uint64_t run_counts[LEDGER_OK + 1];
+    const char *troubled[CONTROL_NAME_COUNT_MAX]; // point into `jobs`
+};
+
 struct answer {
     uint64_t client;
     uint64_t query; // id of the query in progress, or 0 if none
@@ -111,14 +136,20 @@ struct answer {
     bool has_result;    // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
     uint8_t result_polls;
-    struct node_id executor;        // for a LOGS request: the only node that may sign the output
-    size_t unread_bytes;            // output bytes sent since the client last caught up
-    bool is_behind;                 // in state FOLLOWING: the disk has output not yet sent
-    size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
-    uint64_t health_query;          // id of the status query; replies to earlier ones are out of date
-    uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
-    uint64_t patience_ms;           // later deadline for peers that are only slow, or 0 if there is none
-    struct buffer request;          // owned; the encoded query, kept for sending it again
+    struct node_id executor; // for a LOGS request: the only node that may sign the output
+    size_t unread_bytes;     // output bytes sent since the client last caught up
+    bool is_behind;          // in state FOLLOWING: the disk has output not yet sent
+    size_t waiting;          // number of sources (local disk, peers) that have not finished replying
+    uint64_t health_query;   // id of the status query; replies to earlier ones are out of date
+    uint64_t began_ms;       // monotonic time at which the request arrived
+    uint64_t asked_ms;       // monotonic time at which the latest query began
+    uint64_t deadline_ms;    // monotonic time at which the current stage ends, if it has a time limit
+    struct answer_targets targets;
+    // For a WAIT request: a record has arrived since the query began, and the earliest monotonic time of the
+    // next query
+    bool is_stale;
+    uint64_t rest_ms;
+    struct answer_counter *counter; // owned; set if the request counts runs
     uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
     char (*unreachable)[NAME_SIZE]; // owned
     size_t unreachable_count;
@@ -176,17 +207,30 @@ enum {
     // The same for a peer that keeps sending data, or while packets are being lost. It covers five TCP
     // retransmissions.
     QUERY_PATIENCE_MS = 8000,
-    QUERY_RESEND_COUNT_MAX = 2, // how often a query is sent again because its link was lost
+    QUERY_RESEND_COUNT_MAX = 2,    // how often a query is sent again because its link was lost
+    ANSWER_WAITER_COUNT_MAX = 256, // beyond this, the oldest waiter has to rely on its next poll
+    ANSWER_WAITER_MS = 15 * 1000,
 };
 
 struct answer_peer { // a queried peer whose reply is not complete yet
     uint64_t query;  // query id of the pending request
     struct node_id node;
-    uint8_t type;      // enum message_type of the query that was sent
-    uint64_t link;     // id of the link that carried the query, or 0 if it still waits for one
-    uint64_t check_ms; // monotonic time at which to check that the link is still in use
+    uint8_t type;          // enum message_type of the query that was sent
+    uint64_t link;         // id of the link that carried the query, or 0 if it still waits for one
+    uint64_t check_ms;     // monotonic time at which to check that the link is still in use
+    uint64_t sent_ms;      // monotonic time at which the query was first sent
+    struct buffer request; // owned; the encoded query
+    bool is_queued;        // the query waits for room in the window (query/query_window.h)
+    bool is_in_window;
+    bool is_replica; // the peer's referrals are followed
     uint8_t resends_left;
     bool is_lost; // the link has closed, so the query must be sent again
+};
+
+struct answer_waiter { // a peer that is notified of the next outcome with this cause
+    struct hash cause;
+    struct node_id node;
+    uint64_t until_ms; // monotonic expiry time
 };
 
 struct answers {
@@ -195,6 +239,8 @@ struct answers {
     size_t count, capacity;
     struct answer_peer *peers; // owned
     size_t peer_count, peer_capacity;
+    struct answer_waiter *waiters; // owned, oldest first
+    size_t waiter_count, waiter_capacity;
     struct subscriptions watch;
 };
 
@@ -214,10 +260,9 @@ bool answer_is_live(const struct answer *answer, const struct run_id *run);
 
 void answer_unreachable(struct answer *answer, const char *name); // adds a node to the unreachable list
 bool answer_is_unreachable(const struct answer *answer, const char *name);
-// Returns true if the client request with this query id has passed its deadline or no longer exists.
-bool answer_is_late(const struct answers *answers, uint64_t query);
-// Sets the deadlines of a query that is about to be sent.
-void answer_start_timer(const struct answers *answers, struct answer *answer);
+// Gives the request a new query id, and notes the time.
+void answer_begin_query(struct answers *answers, struct answer *answer);
+void answer_remove_peer(struct answers *answers, size_t at); // keeps the order of the other peers
 
 // Sends one reply to a client.
 void answer_reply(struct answers *answers, uint64_t client, struct control_reply *reply);
@@ -235,9 +280,13 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
 // Notifies the pending client requests that follow this run's output that the run has ended.
 void answer_run_ended(struct answers *answers, const struct ledger_result *result);
-// Wakes the clients that are waiting for the outcome of a manual run. `cause` is the id of its run request; a
-// zero id is ignored.
-void answer_cause_settled(struct answers *answers, const struct hash *cause);
+// Wakes the clients that are waiting for the outcome of a run with this cause, such as a run request.
+void answer_cause_changed(struct answers *answers, const struct hash *cause);
+// Like answer_cause_changed(), but also notifies the waiting peers. Call when a result or skip record is
+// stored. A zero cause is ignored.
+void answer_cause_settled(struct answers *answers, struct net *net, const struct hash *cause);
+// Makes answer_cause_settled() notify the peer once, within the next ANSWER_WAITER_MS.
+void answer_add_waiter(struct answers *answers, const struct node_id *node, const struct hash *cause);
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count);
 
 // Adds an output segment from any node to the page being collected.

@@ -122,12 +122,13 @@ void subscriptions_report_drops(struct subscriptions *watch)
     watch->local_drops = 0;
 }
 
-void subscriptions_lease(struct subscriptions *watch, const struct node_id *peer, uint64_t until_ms)
+struct subscriptions_peer *subscriptions_lease(struct subscriptions *watch, const struct node_id *peer,
+                                               uint64_t until_ms)
 {
     struct subscriptions_peer *subscriber = FIND_BY(watch->peers, watch->peer_count, id, peer);
+    if (!subscriber && watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
+        subscriber = APPEND(watch->peers, watch->peer_count, watch->peer_capacity);
     if (subscriber)
-        subscriber->until_ms = until_ms;
-    else if (watch->peer_count < SUBSCRIPTIONS_PEER_COUNT_MAX)
-        *APPEND(watch->peers, watch->peer_count, watch->peer_capacity) =
-            (struct subscriptions_peer){*peer, until_ms};
+        *subscriber = (struct subscriptions_peer){.id = *peer, .until_ms = until_ms};
+    return subscriber;
 }

@@ -7,6 +7,7 @@
 #define NODE_CORE_QUERY_SUBSCRIPTIONS_H
 
 #include "proto/local/control_protocol.h"
+#include "proto/peer/message.h"
 
 struct job;
 
@@ -27,12 +28,15 @@ enum {
 
 struct subscriptions_peer { // another node that has subscribed
     struct node_id id;
-    uint64_t until_ms; // monotonic expiry time of the subscription
+    uint64_t until_ms;                             // monotonic expiry time of the subscription
+    struct node_id forwarded[MESSAGE_WATCHED_MAX]; // nodes whose updates this node passes on to the peer
+    size_t forwarded_count;
 };
 
 struct subscriptions_member { // a node's state as last sent to subscribers
     struct node_id id;
     uint64_t fingerprint;
+    struct node_id via; // the peer that forwards the node's updates, or zero if they come directly
 };
 
 struct subscriptions {
@@ -75,7 +79,9 @@ void subscriptions_job(struct subscriptions *watch,
 void subscriptions_report_drops(struct subscriptions *watch);
 bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
 
-// Subscribes a peer until `until_ms`. A time in the past cancels the subscription.
-void subscriptions_lease(struct subscriptions *watch, const struct node_id *peer, uint64_t until_ms);
+// Subscribes a peer until `until_ms`. A time in the past cancels the subscription. Returns NULL if there are
+// too many subscribers.
+struct subscriptions_peer *subscriptions_lease(struct subscriptions *watch, const struct node_id *peer,
+                                               uint64_t until_ms);
 
 #endif

@@ -187,9 +187,9 @@ void ledger_flush(struct runs *runs)
         runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_BATCH_MS;
     }
     for (size_t i = 0; i < writer->result_count; i++)
-        answer_cause_settled(runs->answers, &writer->results[i].occurrence.cause);
+        answer_cause_settled(runs->answers, runs->ledger->net, &writer->results[i].occurrence.cause);
     for (size_t i = 0; i < writer->skip_count; i++)
-        answer_cause_settled(runs->answers, &writer->skips[i].occurrence.cause);
+        answer_cause_settled(runs->answers, runs->ledger->net, &writer->skips[i].occurrence.cause);
     ledger_writer_clear(writer);
 }
 

@@ -45,6 +45,8 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_HEALTH:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
+    case MESSAGE_WATCH_FORWARDED:
+    case MESSAGE_CAUSE_CHANGED:
         return links_is_relayed(link) ? LINK_MONITOR_STORE_MS : 0; // TCP notices the loss on a direct link
     default:
         return LINK_MONITOR_REPLY_MS;
@@ -57,6 +59,7 @@ void link_monitor_on_sent(struct net *net, struct link *link, enum message_type 
     if (type == MESSAGE_PATH)
         return;
     link->message_ms = now_ms;
+    link->is_shared |= !message_is_query((uint8_t)type);
     if (delay_ms && now_ms - link->received_ms >= LINK_MONITOR_FRESH_MS &&
         (!link->ping_due_ms || now_ms + delay_ms < link->ping_due_ms)) {
         link->ping_due_ms = now_ms + delay_ms;

@@ -75,7 +75,7 @@ static const struct route ROUTES[] = {
       PARAM(node, TEXT, "Only runs and tasks on this node"),
       PARAM(duplicates, BOOL, "Only due times that ran more than once"),
       {"keepers", "With `job`: query only its current replicas. "
-                  "Cheaper in a large fleet, but may miss the latest runs", MEMBER(replicas), BOOL, false},
+                  "Skips the nodes that they refer to, so it may miss runs", MEMBER(replicas), BOOL, false},
       OF_RUN, LIMIT, LOCAL}},
 
     {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",

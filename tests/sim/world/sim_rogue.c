@@ -334,7 +334,7 @@ static void write_message(const struct lie *lie, const struct sim_node *to, uint
     else if (type == MESSAGE_HEALTH || type == MESSAGE_HEALTH_WANT)
         (void)message_health_encode(&health, 1, out);
     else if (type == MESSAGE_WATCH)
-        message_watch_encode(60 * 1000, out);
+        message_watch_encode(&(struct message_watch){.lease_ms = 60 * 1000}, out);
     else if (type == MESSAGE_WATCH_EVENTS)
         write_update(lie, out);
     else if (type == MESSAGE_COMPARE)

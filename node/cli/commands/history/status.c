@@ -9,18 +9,17 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/client/last_run.h"
+#include "node/cli/client/run_counts.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "node/io/json/reply_json.h"
-#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum {
-    RUN_COUNT_MAX = 2000, // maximum number of runs examined for the 24-hour summary
     DAY_MS = 24 * 3600 * 1000,
     NEXT_COUNT = 2,
 };
@@ -189,52 +188,26 @@ static void print_problem(struct overview *overview, const struct control_proble
     print_marked(reason_text(finding->text).text);
 }
 
-struct day {
-    uint64_t counts[LEDGER_OK + 1]; // number of runs with each outcome
-    size_t row_count;
-    int64_t since_ms;
-};
-
-static struct day fetch_day(struct client *client, bool duplicates)
-{
-    struct day day = {.since_ms = clock_wall_ms() - DAY_MS};
-    struct control_reply reply;
-    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
-                                                  .since_ms = day.since_ms,
-                                                  .limit = RUN_COUNT_MAX,
-                                                  .duplicates = duplicates});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        const struct control_run *row = &reply.is.run;
-        if (row->is_task || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
-            continue;
-        day.counts[run_status_of_reply(row)] += MAX_OF(row->count, (uint64_t)1);
-        if (++day.row_count == RUN_COUNT_MAX)
-            day.since_ms = row->due_ms;
-    }
-    return day;
-}
-
 static void print_day(struct overview *overview)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    if (clock_now_ms() > overview->until_ms)
-        return;
-    const struct day day = fetch_day(&overview->client, false);
-    size_t duplicates = day.row_count && clock_now_ms() <= overview->until_ms
-                            ? fetch_day(&overview->client, true).row_count
-                            : 0;
+    const struct run_counts day = run_counts_fetch(&overview->client, clock_wall_ms() - DAY_MS, NULL, NULL);
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
-        if (day.counts[status])
+        if (day.by_status[status])
             buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
-                              (unsigned long long)day.counts[status],
+                              (unsigned long long)day.by_status[status],
                               ledger_status_text((enum ledger_status)status));
-    buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
-                      duplicates ? print_format("; %zu ran twice", duplicates).text : "");
+    if (!text.size)
+        buffer_add_format(&text, "no finished runs");
+    if (day.duplicate_count)
+        buffer_add_format(&text, "; %llu ran twice", (unsigned long long)day.duplicate_count);
+    if (day.pruned_count)
+        buffer_add_format(&text, "; older runs of %s are no longer kept",
+                          print_count(day.pruned_count, "job").text);
+    if (!day.is_complete)
+        buffer_add_format(&text, "; may be incomplete");
     buffer_add_u8(&text, 0);
-    // The number of runs examined is limited, so on a busy fleet the summary covers less than 24 hours.
-    const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
-    wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
-              (const char *)text.data, 13);
+    wrap_line("  last 24h   ", (const char *)text.data, 13);
 }
 
 static void print_next(const struct overview *overview)
@@ -263,10 +236,11 @@ static void print_retries(const struct overview *overview)
     wrap_line("  retrying   ", text, 13);
 }
 
-static void print_overview(const struct control_status *status, const char *directory, uint64_t until_ms)
+static void print_overview(const struct control_status *status, const struct client *client,
+                           uint64_t until_ms)
 {
     struct overview overview = {.until_ms = until_ms};
-    bool has_jobs = status->jobs && client_open_quietly(directory, &overview.client);
+    bool has_jobs = status->jobs && client_open_quietly(client->directory, &overview.client);
     if (has_jobs)
         fetch_jobs(&overview);
     print_head(status);
@@ -276,7 +250,10 @@ static void print_overview(const struct control_status *status, const char *dire
     }
     if (has_jobs) {
         putchar('\n');
-        print_day(&overview);
+        if (client->end.unreachable_count) // counting would wait for the same nodes again
+            wrap_line("  last 24h   ", "not counted, because not all nodes answer", 13);
+        else
+            print_day(&overview);
         print_retries(&overview);
         print_next(&overview);
     }
@@ -299,7 +276,7 @@ int commands_status(const struct command_line *line)
         json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client.directory)));
         document_print(object);
     } else {
-        print_overview(&reply.is.status, client.directory, until_ms);
+        print_overview(&reply.is.status, &client, until_ms);
         if (command_line_has(line, "node"))
             print_node(&reply.is.status, stored_bytes(client.directory));
     }

@@ -233,7 +233,7 @@ static struct ledger_occurrence wait_for_manual_run(void)
 
 static void poll_again(void)
 {
-    support_core_advance(core, 500);
+    support_core_advance(core, (int64_t)(core->answers.items[0]->poll_ms - core->self.now_ms));
     api_tick(&core->api);
 }
 

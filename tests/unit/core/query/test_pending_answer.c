@@ -73,16 +73,6 @@ static void disconnect_drops_only_that_clients_requests(void **state)
     assert_int_equal(core->answers.peers[0].query, 2);
 }
 
-static void answer_is_late_after_deadline_or_if_unknown(void **state)
-{
-    (void)state;
-    new_answer(ANNA, 1)->deadline_ms = core->self.now_ms + QUERY_TIMEOUT_MS;
-    assert_false(answer_is_late(&core->answers, 1));
-    assert_true(answer_is_late(&core->answers, 2));
-    support_core_advance(core, QUERY_TIMEOUT_MS);
-    assert_true(answer_is_late(&core->answers, 1));
-}
-
 static void finished_manual_run_wakes_its_waiter(void **state)
 {
     (void)state;
@@ -91,10 +81,10 @@ static void finished_manual_run_wakes_its_waiter(void **state)
     answer->stage = ANSWER_WAITING;
     answer->cause = cause;
     answer->poll_ms = follower->poll_ms = core->self.now_ms + 500;
-    answer_cause_settled(&core->answers, &other);
-    answer_cause_settled(&core->answers, &none);
+    answer_cause_settled(&core->answers, &core->net, &other);
+    answer_cause_settled(&core->answers, &core->net, &none);
     assert_int_equal(answer->poll_ms, core->self.now_ms + 500);
-    answer_cause_settled(&core->answers, &cause);
+    answer_cause_settled(&core->answers, &core->net, &cause);
     assert_int_equal(answer->poll_ms, core->self.now_ms);
     assert_int_equal(follower->poll_ms, core->self.now_ms + 500);
 }
@@ -196,7 +186,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(unreachable_nodes_make_answer_incomplete),
         SUPPORT_CORE_TEST(disconnect_drops_only_that_clients_requests),
-        SUPPORT_CORE_TEST(answer_is_late_after_deadline_or_if_unknown),
         SUPPORT_CORE_TEST(finished_manual_run_wakes_its_waiter),
         SUPPORT_CORE_TEST(log_segments_are_sorted_and_deduplicated),
         SUPPORT_CORE_TEST(stored_note_reaches_the_client_as_text),

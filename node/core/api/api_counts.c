@@ -1,0 +1,103 @@
+// api_counts.c - counts the fleet's runs by outcome without fetching their records.
+//
+// This node assigns each job to one of its replicas (run_counter.h), so no job is counted twice even if the
+// nodes disagree about the replicas. The counts are unsigned, and are used for display only.
+#include "node/core/api/api.h"
+
+#include "crdt/job_table.h"
+#include "node/core/api/run_counter.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/query_window.h"
+#include "node/core/replication/replication.h"
+#include "node/core/state/self.h"
+
+#include <string.h>
+
+enum { ROUND_JOB_COUNT = 256 }; // jobs that are assigned together; their names fit in one message
+
+struct share {
+    struct node_id node;
+    struct buffer jobs; // names, each followed by a NUL
+};
+
+// Prefers the owner, which also has the results that are not written yet. A worker counts only for itself.
+static struct node_id choose_counter(struct api *api, const struct answer *answer, const char *job)
+{
+    struct owner_rank rank = {0};
+    if (!answer->local && !fleet_is_worker(api->fleet, &api->self->id))
+        (void)replication_find_replicas(api->ledger, job, &rank);
+    for (size_t i = 0; i < rank.count; i++)
+        if (!fleet_is_worker(api->fleet, &rank.nodes[i]) &&
+            fleet_profile(api->fleet, &rank.nodes[i]) != PROFILE_METERED &&
+            !answer_is_unreachable(answer, fleet_node_name(api->fleet, &rank.nodes[i])))
+            return rank.nodes[i];
+    const bool is_replica = node_id_is_among(&api->self->id, rank.nodes, rank.count);
+    return rank.count > 1 && !is_replica ? rank.nodes[1] : api->self->id;
+}
+
+static void send_share(struct api *api, struct answer *answer, const struct share *share)
+{
+    const struct message_query query = {.type = MESSAGE_QUERY_COUNTS,
+                                        .number = answer->query,
+                                        .since_ms = answer->since_ms,
+                                        .failed = answer->failed,
+                                        .jobs = buffer_view(&share->jobs)};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    if (node_id_equal(&share->node, &api->self->id)) {
+        answer->waiting++;
+        run_counter_start(api, &share->node, &query)->local = answer->local;
+        return;
+    }
+    message_query_encode(&query, &body);
+    (void)query_window_add(api->ingest, answer, &share->node, MESSAGE_QUERY_COUNTS, buffer_view(&body));
+}
+
+void api_counts_more(struct api *api, struct answer *answer)
+{
+    AUTO_FREE struct share *shares = base_alloc(ROUND_JOB_COUNT, sizeof *shares);
+    const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
+    const bool may_continue =
+        (row || !answer->searched[0]) && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
+    size_t count = 0;
+    for (size_t i = 0; may_continue && i < ROUND_JOB_COUNT && (row = table_next_job(&api->self->table, row));
+         i++) {
+        name_join_job(row->names, row->names + row->name_offset, answer->searched);
+        const struct node_id node = choose_counter(api, answer, answer->searched);
+        struct share *share = FIND_BY(shares, count, node, &node);
+        share = share ? share : &shares[count++];
+        share->node = node;
+        buffer_add(&share->jobs, answer->searched, strlen(answer->searched) + 1);
+    }
+    answer_begin_query(api->answers, answer);
+    for (size_t i = 0; i < count; i++) {
+        send_share(api, answer, &shares[i]);
+        buffer_deinit(&shares[i].jobs);
+    }
+    if (!count)
+        answer_finish(api->answers, answer, 0);
+}
+
+void api_counts(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    struct control_reply total = {.kind = CONTROL_REPLY_TALLY};
+    for (const struct table_job *row = NULL; (row = table_next_job(&api->self->table, row));)
+        total.is.tally.job_count++;
+    answer_reply(api->answers, client, &total);
+    answer->since_ms = request->since_ms;
+    answer->is_own_only = fleet_is_worker(api->fleet, &api->self->id);
+    api_counts_more(api, answer);
+}
+
+void api_counts_received(struct api *api, const struct answer *answer, struct bytes counts)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_reply decoded;
+    if (control_reply_decode(counts, &arena, &decoded) || decoded.kind != CONTROL_REPLY_TALLY ||
+        decoded.is.tally.job_count)
+        api->self->rejected++;
+    else
+        answer_reply(api->answers, answer->client,
+                     &(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = decoded.is.tally});
+}

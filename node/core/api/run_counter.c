@@ -1,0 +1,248 @@
+#include "node/core/api/run_counter.h"
+
+#include "node/core/api/api.h"
+#include "node/core/effect.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "node/ledger/history_page.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/definition.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define CLIENT (UINT64_MAX / 2 + 4) // next to that of api_unstarted_runs.c
+
+enum {
+    PAGE_RUN_COUNT = 64,
+    PAGE_RUN_COUNT_MIN = 4,
+    PAGE_RUN_COUNT_MAX = 8192, // reached only if thousands of runs share a millisecond
+    PAGE_TASK_COUNT = 2048,
+    PROGRESS_MS = QUERY_TIMEOUT_MS / 4, // a count that takes longer tells the requester to keep waiting
+};
+
+struct answer *run_counter_start(struct api *api, const struct node_id *requester,
+                                 const struct message_query *query)
+{
+    struct answer *answer = answer_new(api->answers, CLIENT,
+                                       &(struct control_request){.kind = CONTROL_RUNS, .job = "", .run = ""});
+    answer->counter = base_alloc(1, sizeof *answer->counter);
+    answer->counter->requester = *requester;
+    answer->counter->number = query->number;
+    answer->counter->names_troubled = query->failed;
+    buffer_add(&answer->counter->jobs, query->jobs.data, query->jobs.size);
+    answer->since_ms = MAX_OF(query->since_ms, 1);
+    answer->stage = ANSWER_COUNTING;
+    answer->poll_ms = api->self->now_ms;
+    return answer;
+}
+
+static void send_reply(struct api *api, const struct node_id *to, uint64_t number,
+                       const struct control_tally *tally)
+{
+    CLEANUP(buffer_deinit) struct buffer counts = {0}, body = {0};
+    if (tally)
+        control_reply_encode(&(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = *tally},
+                             &counts);
+    message_reply_encode(
+        &(struct message_reply){.number = number, .done = tally != NULL, .counts = buffer_view(&counts)},
+        &body);
+    (void)links_send(api->net, to, MESSAGE_REPLY, buffer_view(&body));
+}
+
+bool run_counter_on_query(struct api *api, const struct node_id *from, struct bytes body)
+{
+    struct message_query query;
+    size_t busy = 0;
+    if (message_query_decode(MESSAGE_QUERY_COUNTS, body, &query))
+        return false;
+    for (size_t i = 0; i < api->answers->count; i++) {
+        const struct answer_counter *counter = api->answers->items[i]->counter;
+        busy += counter && node_id_equal(&counter->requester, from);
+    }
+    if (busy < RUN_COUNTER_OF_NODE_MAX)
+        (void)run_counter_start(api, from, &query);
+    else
+        send_reply(api, from, query.number, &(struct control_tally){0});
+    return true;
+}
+
+// Returns the number of runs per page, which is lower if each has many tasks.
+static uint32_t page_run_count(struct api *api, const struct job *job)
+{
+    if (!job || !job->row || (!job->spec.is_per_node && !job->spec.fanout_kind))
+        return PAGE_RUN_COUNT;
+    const size_t task_count =
+        MAX_OF(owner_view_get(api->jobs)->count, (size_t)jobs_definition(api->jobs, job)->fanout.count);
+    return PAGE_RUN_COUNT_MIN + (uint32_t)MIN_OF(PAGE_TASK_COUNT / (task_count + 1), (size_t)PAGE_RUN_COUNT);
+}
+
+// Moves on to the next job that this node knows. Returns false if there is none.
+static bool begin_job(struct api *api, struct answer *answer)
+{
+    struct answer_counter *counter = answer->counter;
+    while (counter->offset < counter->jobs.size) {
+        const char *name = (const char *)counter->jobs.data + counter->offset;
+        if (strlen(name) >= sizeof answer->job || !jobs_row(api->jobs, name)) {
+            counter->offset += strlen(name) + 1;
+            continue;
+        }
+        snprintf(answer->job, sizeof answer->job, "%s", name);
+        answer->at_ms = api->self->wall_ms;
+        answer->limit = page_run_count(api, jobs_find(api->jobs, name));
+        answer->history_end = (struct history_end){0};
+        counter->is_troubled = counter->is_incomplete = false;
+        return true;
+    }
+    return false;
+}
+
+static void end_job(struct answer *answer)
+{
+    struct answer_counter *counter = answer->counter;
+    struct control_tally *tally = &counter->tally;
+    const bool is_cut = answer->history_end.deleted_ms >= answer->since_ms;
+    const bool is_elsewhere = is_cut && answer->history_end.limit == HISTORY_NOT_COPIED;
+    tally->match_count += !counter->is_incomplete && !is_elsewhere;
+    tally->pruned_count += is_cut && !is_elsewhere;
+    if (counter->is_troubled && counter->names_troubled &&
+        tally->troubled_count < COUNT_OF(counter->troubled))
+        counter->troubled[tally->troubled_count++] = (const char *)counter->jobs.data + counter->offset;
+    counter->offset += strlen(answer->job) + 1;
+    answer->job[0] = '\0';
+}
+
+void run_counter_continue(struct api *api, struct answer *answer, struct buffer *own)
+{
+    struct answer_counter *counter = answer->counter;
+    const bool is_own = node_id_equal(&counter->requester, &api->self->id);
+    const uint64_t spent_ms = api->self->now_ms - answer->began_ms;
+    if (spent_ms < RUN_COUNTER_MS && (answer->job[0] || begin_job(api, answer))) {
+        peer_query_fleet(api->ingest, answer,
+                         &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
+                                                .job = answer->job,
+                                                .since_ms = answer->since_ms,
+                                                .until_ms = answer->at_ms,
+                                                .limit = answer->limit});
+        if (!is_own && !counter->has_sent_progress && (spent_ms >= PROGRESS_MS || answer->waiting > 1)) {
+            counter->has_sent_progress = true;
+            send_reply(api, &counter->requester, counter->number, NULL);
+        }
+        return;
+    }
+    counter->tally.run_counts = counter->run_counts;
+    counter->tally.status_count = COUNT_OF(counter->run_counts);
+    counter->tally.troubled = counter->troubled;
+    if (is_own)
+        control_reply_encode(&(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = counter->tally},
+                             own);
+    else
+        send_reply(api, &counter->requester, counter->number, &counter->tally);
+    answer_end(api->answers, answer);
+}
+
+// --- one page: the runs up to answer->at_ms ---
+
+static int64_t last_ms_of(const struct history_item *due)
+{
+    return MAX_OF(history_time_ms(due), due->last_due_ms);
+}
+
+static void fold_runs(struct api *api, struct answer *answer, int64_t after_ms)
+{
+    api_clip_history(api, &answer->history, after_ms, answer->at_ms);
+    api_sort_history(api, answer, &answer->history);
+}
+
+static int newest_first(const void *element, const void *key)
+{
+    const struct history_page_end *left = element, *right = key;
+    if (left->at_ms != right->at_ms)
+        return left->at_ms > right->at_ms ? -1 : 1;
+    return (left->series > right->series) - (left->series < right->series);
+}
+
+static void add_end(struct answer_counter *counter, struct history_page_end end)
+{
+    size_t at;
+    if (!sorted_find(SORTED(counter->ends, counter->end_count, newest_first), &end, &at))
+        *SORTED_INSERT(counter->ends, counter->end_count, counter->end_capacity, at) = end;
+}
+
+// As in the store, a range counts once, and so do all tasks of a run.
+void run_counter_on_record(struct answer *answer, const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    if (!of || !of->due_ms || of->due_ms > answer->at_ms)
+        return;
+    const uint64_t series[] = {of->incarnation, of->schedule_version, of->trigger};
+    add_end(answer->counter,
+            (struct history_page_end){row_last_due_ms(row),
+                                      short_hash(of->cause.b, bytes_of(series, sizeof series))});
+}
+
+// Returns the time after which the page is complete (see ledger/history_page.h). Runs without a due time are
+// dated by their rows. The oldest quarter is not relied on, because a row can stand for several runs in the
+// store.
+static int64_t find_cutoff_ms(struct answer *answer)
+{
+    struct answer_counter *counter = answer->counter;
+    const size_t last = (size_t)answer->limit * 3 / 4 - 1;
+    for (size_t i = 0; i < answer->history.count; i++)
+        if (!answer->history.items[i].is_task && !answer->history.items[i].key.due_ms)
+            add_end(counter, (struct history_page_end){history_time_ms(&answer->history.items[i]), i});
+    return MAX_OF(counter->end_count > last ? counter->ends[last].at_ms : 0, answer->since_ms - 1);
+}
+
+static bool is_troubled(const struct api *api, const struct control_run *row)
+{
+    const struct job *job = jobs_find(api->jobs, row->job);
+    const uint64_t limit_bytes = job && job->row ? jobs_definition(api->jobs, job)->output_limit_bytes : 0;
+    return (row->status != LEDGER_OK && row->status != LEDGER_OPEN) || run_reply_is_retrying(row) ||
+           row->duplicate_count || run_reply_late_ms(row, api->self->wall_ms) >= RUN_LATE_MS ||
+           (!row->task_count && row->output_bytes > (limit_bytes ? limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT));
+}
+
+static void count_runs(struct api *api, struct answer *answer, int64_t after_ms)
+{
+    struct answer_counter *counter = answer->counter;
+    bool is_per_node = false;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
+        struct api_row_texts texts;
+        if (last_ms_of(due) <= after_ms || history_time_ms(due) > answer->at_ms)
+            continue;
+        struct control_run row = api_run_row(api, due, &texts);
+        if (!due->is_task) {
+            is_per_node = due->is_derived;
+            counter->run_counts[run_status_of_reply(&row)] += row.count;
+        }
+        row.is_per_node = is_per_node;
+        counter->tally.duplicate_count += row.duplicate_count > 0;
+        counter->is_troubled |= counter->names_troubled && is_troubled(api, &row);
+    }
+}
+
+void run_counter_on_rows(struct api *api, struct answer *answer)
+{
+    fold_runs(api, answer, answer->since_ms - 1);
+    const int64_t cutoff_ms = find_cutoff_ms(answer);
+    if (cutoff_ms >= answer->at_ms && answer->limit <= PAGE_RUN_COUNT_MAX / 2) {
+        answer->limit *= 2;
+    } else {
+        const int64_t after_ms = MIN_OF(cutoff_ms, answer->at_ms - 1);
+        answer->counter->is_incomplete |= answer->unreachable_count || after_ms != cutoff_ms;
+        if (after_ms >= answer->since_ms)
+            fold_runs(api, answer, after_ms);
+        count_runs(api, answer, after_ms);
+        answer->at_ms = after_ms;
+    }
+    history_deinit(&answer->history);
+    answer->counter->end_count = 0;
+    if (answer->at_ms < answer->since_ms)
+        end_job(answer);
+    answer->poll_ms = api->self->now_ms;
+}

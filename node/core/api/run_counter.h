@@ -1,0 +1,31 @@
+// run_counter.h - counts the runs of some jobs by outcome, on a replica that stores them.
+//
+// The runs are read one job and one page at a time, newest first, and are folded into the rows that `katydid
+// runs` would show. Retries, tasks, ranges and reruns therefore count as they do there. Other nodes are asked
+// only while they may hold records that this replica lacks (query/query_targets.h).
+#ifndef NODE_CORE_API_RUN_COUNTER_H
+#define NODE_CORE_API_RUN_COUNTER_H
+
+#include "proto/peer/message.h"
+
+struct answer;
+struct api;
+struct event_row;
+
+enum {
+    RUN_COUNTER_MS = 5000,       // after this, the remaining jobs are reported as not counted
+    RUN_COUNTER_OF_NODE_MAX = 4, // concurrent queries per peer; a further one has none of its jobs counted
+};
+
+// Starts counting for `requester`, which may be this node. Returns the pending request that does the work.
+struct answer *run_counter_start(struct api *api, const struct node_id *requester,
+                                 const struct message_query *query);
+// Handles MESSAGE_QUERY_COUNTS. Returns false if it is malformed.
+bool run_counter_on_query(struct api *api, const struct node_id *from, struct bytes body);
+// Queries the next page. After the last, frees `answer` and replies to the requester; if that is this node,
+// appends the encoded CONTROL_REPLY_TALLY to `own` instead.
+void run_counter_continue(struct api *api, struct answer *answer, struct buffer *own);
+void run_counter_on_record(struct answer *answer, const struct event_row *row); // call for each row of a page
+void run_counter_on_rows(struct api *api, struct answer *answer); // counts a page that has arrived
+
+#endif

@@ -1,0 +1,296 @@
+#include "node/core/query/query_targets.h"
+
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/node_directory.h"
+#include "gossip/gossip.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/job/worker_scope.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/query_window.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "node/ledger/history_page.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+// --- offline nodes ---
+
+// Returns true if `member` cannot have written any records of the job itself, and so holds at most copies.
+// That is the case if the job was already pinned to a different node when the member was last heard from, and
+// that different node is online.
+static bool has_only_copies(const struct ingest *ingest, const struct job *job,
+                            const struct members_node *member)
+{
+    const struct definition *definition = jobs_definition(ingest->jobs, job);
+    const int64_t heard_ms = ingest->self->wall_ms - (int64_t)(ingest->self->now_ms - member->contact_ms);
+    bool was_pinned =
+        definition->version == 1 || (member->contact_ms && stamp_wall_ms(definition->stamp) < heard_ms);
+    struct owner_rank rank;
+    if (!definition->node[0] || !was_pinned ||
+        strcmp(definition->node, fleet_node_name(ingest->fleet, &member->id)) == 0)
+        return false;
+    owner_rank(ingest->jobs, job, NULL, 0, &rank);
+    return !rank.none_eligible;
+}
+
+// Returns true if the unreachable node may store records that the query needs, so that the answer may be
+// incomplete. For a query about one job, this is the case if the node may have been one of the job's
+// replicas. Nodes that were dropped from the gossip member list are ignored.
+static bool may_know_more(const struct ingest *ingest, const char *name, const struct node_id *id)
+{
+    const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
+    const struct members_node *member = gossip_find(ingest->fleet->gossip, id);
+    if (!member || !worker_may_be_asked(ingest->jobs, id, MESSAGE_QUERY_RUNS, name))
+        return false;
+    return !job || !job->row || job->spec.is_per_node ||
+           (owner_may_store(ingest->jobs, job, id) && !has_only_copies(ingest, job, member));
+}
+
+size_t targets_find_offline(const struct ingest *ingest, const char *job,
+                            struct node_id out[MESSAGE_OFFLINE_MAX])
+{
+    const struct members *members = gossip_members(ingest->fleet->gossip);
+    size_t count = 0;
+    for (size_t i = 0; i < members->count && count < MESSAGE_OFFLINE_MAX; i++) {
+        const struct members_node *member = members->nodes[i];
+        if (member->state != MEMBERS_LEFT && !members_is_trusted(member) &&
+            may_know_more(ingest, job, &member->id))
+            out[count++] = member->id;
+    }
+    return count;
+}
+
+// --- referrals ---
+
+static void refer(const struct ingest *ingest, const struct node_id *id, struct node_id *storage,
+                  struct message_reply *reply)
+{
+    if (reply->refers_to_all || node_id_equal(id, &ingest->self->id) ||
+        !fleet_is_counted(ingest->fleet, id) || node_id_is_among(id, storage, reply->referral_count))
+        return;
+    reply->refers_to_all = reply->referral_count == MESSAGE_REFERRAL_MAX;
+    if (reply->refers_to_all)
+        reply->referral_count = 0;
+    else
+        storage[reply->referral_count++] = *id;
+}
+
+void targets_refer(const struct ingest *ingest, const char *name, bool wants_executors,
+                   struct node_id storage[MESSAGE_REFERRAL_MAX], struct message_reply *reply)
+{
+    const struct job *job = name[0] ? jobs_find(ingest->jobs, name) : NULL;
+    reply->referrals = storage;
+    reply->refers_to_all = !job || !job->row || !job->evidence.replica_ms ||
+                           ingest->self->storage != EVENT_STORAGE_OK || !owner_is_replica(ingest->jobs, job);
+    if (reply->refers_to_all)
+        return;
+    const bool may_stand_in =
+        ingest->self->now_ms - job->evidence.replica_ms < ANTI_ENTROPY_STALE_MS + EVIDENCE_SYNC_MS;
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+        if (!evidence_has_records(ingest->jobs, job, &node->id) ||
+            (may_stand_in && !fleet_may_own(ingest->fleet, &node->id)))
+            refer(ingest, &node->id, storage, reply);
+    if (wants_executors)
+        refer(ingest, &job->ownership.promised.node, storage, reply);
+    for (size_t i = 0; wants_executors && i < job->attempts.count; i++) {
+        const struct attempt *open = attempts_open_attempt(&job->attempts.items[i]);
+        if (open && run_task_may_be_open(&job->attempts.items[i]))
+            refer(ingest, &open->executor, storage, reply);
+    }
+}
+
+// --- choosing nodes ---
+
+static bool may_ask(const struct ingest *ingest, const struct answer *answer,
+                    const struct directory_node *node)
+{
+    return !node_id_equal(&node->id, &ingest->self->id) && !node->is_revoked &&
+           links_may_send(ingest->net, &node->id, (enum message_type)answer->targets.type) &&
+           !(node->is_worker && fleet_is_worker(ingest->fleet, &ingest->self->id)) &&
+           worker_may_be_asked(ingest->jobs, &node->id, answer->targets.type, answer->job);
+}
+
+// Sends the query to the node. Returns NULL if the node is offline, may not be asked, or has been asked.
+static struct answer_peer *ask(struct ingest *ingest, struct answer *answer, const struct node_id *id)
+{
+    struct answer_targets *targets = &answer->targets;
+    const struct directory_node *node = directory_find(&ingest->self->directory, id);
+    const enum fleet_state state = fleet_state_of(ingest->fleet, id);
+    size_t at;
+    if (!node || (state != FLEET_ALIVE && state != FLEET_SUSPECT) || !may_ask(ingest, answer, node) ||
+        sorted_find(SORTED(targets->nodes, targets->count, sorted_by_node), id, &at))
+        return NULL;
+    *SORTED_INSERT(targets->nodes, targets->count, targets->capacity, at) = *id;
+    return query_window_add(ingest, answer, id, targets->type, buffer_view(&targets->request));
+}
+
+void targets_follow(struct ingest *ingest, struct answer *answer, const struct message_reply *reply)
+{
+    if (!answer->targets.may_grow)
+        return;
+    for (size_t i = 0; i < reply->referral_count; i++)
+        if (!ask(ingest, answer, &reply->referrals[i]) &&
+            fleet_state_of(ingest->fleet, &reply->referrals[i]) == FLEET_DEAD &&
+            !fleet_is_worker(ingest->fleet, &reply->referrals[i]))
+            answer_unreachable(answer, fleet_node_name(ingest->fleet, &reply->referrals[i]));
+    for (size_t i = 0; i < reply->offline_count; i++) // this node may reach what the replica cannot
+        (void)ask(ingest, answer, &reply->offline[i]);
+    for (const struct directory_node *node = NULL;
+         reply->refers_to_all && (node = directory_next(&ingest->self->directory, node));)
+        (void)ask(ingest, answer, &node->id);
+    answer->targets.may_grow = !reply->refers_to_all;
+}
+
+void targets_ask_former_replicas(struct ingest *ingest, struct answer *answer)
+{
+    const int64_t end_ms = answer->history_end.deleted_ms;
+    struct message_query query;
+    size_t newer = 0;
+    if (!answer->targets.may_grow || answer->counter || answer->history_end.limit != HISTORY_NOT_COPIED ||
+        message_query_decode((enum message_type)answer->targets.type, buffer_view(&answer->targets.request),
+                             &query))
+        return;
+    for (size_t i = 0; i < answer->history.count; i++)
+        newer += history_time_ms(&answer->history.items[i]) > end_ms;
+    if (answer->page ? history_page_cutoff_ms(answer->page) < end_ms
+                     : query.since_ms <= end_ms && newer < query.limit)
+        targets_follow(ingest, answer, &(struct message_reply){.refers_to_all = true});
+}
+
+static bool is_metered(const struct ingest *ingest, const struct node_id *id)
+{
+    return fleet_profile(ingest->fleet, id) == PROFILE_METERED;
+}
+
+// Asks the nodes that wrote the records which the request has collected. An event log is not replicated.
+static void ask_writers(struct ingest *ingest, struct answer *answer)
+{
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *due = &answer->history.items[i];
+        (void)ask(ingest, answer, &due->skipped_by);
+        for (size_t k = 0; k < due->run_count; k++) {
+            (void)ask(ingest, answer, &due->runs[k].owner);
+            (void)ask(ingest, answer, &due->runs[k].executor);
+        }
+    }
+}
+
+// Asks the nodes that need no referral, apart from the replicas. A wait is repeated until the replicas have
+// every task, so it does not ask the tasks' nodes.
+static void ask_without_referral(struct ingest *ingest, struct answer *answer, const struct job *job)
+{
+    const bool is_small = owner_view_get(ingest->jobs)->count <= TARGETS_SMALL_FLEET_COUNT;
+    const bool asks_selected = job->spec.is_per_node && answer->kind != CONTROL_WAIT;
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        const bool is_selected = asks_selected && jobs_runs_on(ingest->jobs, job, &node->id);
+        const bool is_wanted = is_metered(ingest, &node->id)
+                                   ? is_selected && answer->targets.type == MESSAGE_QUERY_STATUS
+                                   : is_selected || is_small;
+        if (is_wanted || evidence_has_returned(ingest->jobs, job, &node->id))
+            (void)ask(ingest, answer, &node->id);
+    }
+    if (answer->targets.type == MESSAGE_QUERY_EVENT_LOG)
+        ask_writers(ingest, answer);
+}
+
+// A replica that counts runs relies on its own disk and its own referrals.
+static void ask_about_job(struct ingest *ingest, struct answer *answer, const struct job *job)
+{
+    struct owner_rank rank;
+    struct node_id referrals[MESSAGE_REFERRAL_MAX];
+    struct message_reply own = {0};
+    owner_rank(ingest->jobs, job, NULL, 0, &rank);
+    const bool is_replica = node_id_is_among(&ingest->self->id, rank.nodes, rank.count) &&
+                            !fleet_is_worker(ingest->fleet, &ingest->self->id);
+    for (size_t i = 0; i < rank.count && !(is_replica && answer->counter); i++) {
+        struct answer_peer *peer = ask(ingest, answer, &rank.nodes[i]);
+        if (peer)
+            peer->is_replica = true;
+    }
+    if (!answer->counter)
+        ask_without_referral(ingest, answer, job);
+    if (is_replica)
+        targets_refer(ingest, job->name, !answer->counter && answer->targets.type != MESSAGE_QUERY_CAUSE,
+                      referrals, &own);
+    answer->targets.may_grow = true;
+    targets_follow(ingest, answer, &own);
+}
+
+// Returns true if the node has been online for a while, and no job is placed on it or stored there.
+static bool is_bystander(struct ingest *ingest, const struct node_id *id)
+{
+    const struct contact_span span = contact_history_get(ingest->fleet, id);
+    const struct owner_view *view = owner_view_get(ingest->jobs);
+    size_t unmetered = 0;
+    for (size_t i = 0; i < view->count && unmetered < OWNER_REPLICA_COUNT; i++) {
+        const struct owner_view_node *node = &view->nodes[i];
+        unmetered += !node->entry->is_worker && node->takes_work && node->trusts_clock && !node->stall &&
+                     !node->is_returning && !is_metered(ingest, &node->rank.id);
+    }
+    if (unmetered < OWNER_REPLICA_COUNT || !span.is_alive || span.until_ms - span.since_ms < EVIDENCE_SYNC_MS)
+        return false;
+    for (size_t i = 0; i < ingest->jobs->count; i++) {
+        struct job *job = ingest->jobs->items[i];
+        if (!job->row || !jobs_runs_on(ingest->jobs, job, id))
+            continue;
+        if (job->spec.is_per_node || job->spec.fanout_kind)
+            return false;
+        struct owner_rank rank = {0};
+        if (!job->spec.runs_anywhere || job->spec.max_clock_error_ms ||
+            view->count <= TARGETS_SMALL_FLEET_COUNT)
+            owner_rank(ingest->jobs, job, NULL, 0, &rank);
+        if (node_id_is_among(id, rank.nodes, rank.count))
+            return false;
+    }
+    return true;
+}
+
+// Only a node itself knows its queue, its event log and the output of its runs in progress.
+static void ask_fleet(struct ingest *ingest, struct answer *answer)
+{
+    const bool may_spare =
+        answer->targets.type == MESSAGE_QUERY_STATUS || answer->targets.type == MESSAGE_QUERY_RUNS;
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+        if (!may_spare || !is_metered(ingest, &node->id) || !is_bystander(ingest, &node->id))
+            (void)ask(ingest, answer, &node->id);
+}
+
+static void report_offline(struct ingest *ingest, struct answer *answer, const struct node_id *only,
+                           size_t only_count)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+        if ((state != FLEET_DEAD && state != FLEET_UNHEARD) || !may_ask(ingest, answer, node) ||
+            (only_count && !node_id_is_among(&node->id, only, only_count)))
+            continue;
+        if ((only_count && answer->targets.type == MESSAGE_QUERY_QUEUE) ||
+            may_know_more(ingest, answer->job, &node->id))
+            answer_unreachable(answer, node->name);
+    }
+}
+
+void targets_query(struct ingest *ingest, struct answer *answer, const struct message_query *message,
+                   const struct node_id *only, size_t only_count)
+{
+    const bool is_about_nodes = answer->kind == CONTROL_QUEUE || answer->kind == CONTROL_EVENT_LOG;
+    const struct job *job = message->job[0] && !is_about_nodes ? jobs_find(ingest->jobs, message->job) : NULL;
+    answer->targets.type = (uint8_t)message->type;
+    buffer_clear(&answer->targets.request);
+    message_query_encode(message, &answer->targets.request);
+    report_offline(ingest, answer, only, only_count);
+    for (size_t i = 0; i < only_count; i++)
+        (void)ask(ingest, answer, &only[i]);
+    if (!only_count && job && job->row)
+        ask_about_job(ingest, answer, job);
+    else if (!only_count && !answer->counter)
+        ask_fleet(ingest, answer);
+    query_window_advance(ingest);
+}

@@ -1,0 +1,94 @@
+"""Measures what queries cost: `status`, `run --wait`, and `runs JOB` in a large fleet. Needs root, network namespaces
+and nftables, except for `wait`."""
+import json
+import re
+import time
+
+import fleet
+import history
+import tables
+import traffic
+
+NEVER = "0 0 1 1 *"
+STATUS_NODE_COUNT = 10
+STATUS_JOB_COUNT = 200
+STATUS_SECONDS = 210  # with a run every 10 s, each node stores some 1,300 runs
+SETTLE_SECONDS = 35  # for 30 s after a node has joined, queries about a job go to that node too
+
+
+def start_nodes(agents, count):
+    first = agents.first_node("n1")
+    for number in range(2, count + 1):
+        agents.join(f"n{number}", first)
+    fleet.wait_until(lambda: sum(member["state"] == "alive" for member in first.ask("members")) == count, 300, "all are alive")
+    return first
+
+
+def apply(node, jobs):
+    node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+
+
+def cost_of(meter, node, *arguments):
+    """Runs a command. Returns by how much `meter()` rose meanwhile, and the completed process."""
+    before = meter()
+    answer = node.run(*arguments, status=None)
+    return meter() - before, answer
+
+
+def measure_status(table, rounds):
+    if not traffic.can_run(table, "status"):
+        return
+    with tables.Agents(traffic.CountedNetwork) as agents:
+        first, witness = start_nodes(agents, STATUS_NODE_COUNT), agents.path("runs")
+        end_ms = round(1000 * (time.time() + STATUS_SECONDS))
+        apply(first, {f"job-{i}": {"every": {"period": "10s", "anchor": history.text_of(10**12 + 50 * i)},
+                                   "not_after": history.text_of(end_ms), "run": ["sh", "-c", f"echo >>{witness}"]}
+                      for i in range(STATUS_JOB_COUNT)})
+        time.sleep(STATUS_SECONDS + 15)
+        with open(witness, encoding="ascii") as file:
+            run_count = len(file.read())
+        first.run("jobs", status=None)  # opens the links
+        for _ in range(rounds):
+            jobs_bytes, _ = cost_of(agents.network.total_bytes, first, "jobs")
+            status_bytes, answer = cost_of(agents.network.total_bytes, first, "status")
+            counted = re.search(r"last 24h +(\d+) ok", answer.stdout)
+            table.add("status on 10 nodes (bare: jobs)", status_bytes, jobs_bytes, "B", "<= 3")
+            table.add("  runs counted (bare: runs witnessed)", int(counted[1]) if counted else 0, run_count, "", "= 1")
+
+
+def measure_wait(table, rounds):
+    with tables.Agents() as agents:
+        first = start_nodes(agents, 3)
+        apply(first, {name: {"cron": NEVER, "node": name, "run": ["true"]} for name in ("n1", "n2")})
+        time.sleep(10)
+        for _ in range(5 * rounds):
+            took_ms = {}
+            for name in ("n1", "n2"):
+                time.sleep(0.3)
+                seconds, answer = cost_of(time.monotonic, first, "run", name, "--wait")
+                answer.check_returncode()
+                took_ms[name] = 1000 * seconds
+            table.add("run --wait, job on another node (bare: on this node)", took_ms["n2"], took_ms["n1"], "ms", "<= 3")
+
+
+def ask_fleet(node_count, rounds):
+    """Returns, for each round, the asking node's bytes for `runs JOB` and the number of incomplete answers."""
+    with tables.Agents(traffic.CountedNetwork) as agents:
+        first, results = start_nodes(agents, node_count), []
+        apply(first, {"one": {"cron": NEVER, "run": ["echo", "here"]}})
+        time.sleep(SETTLE_SECONDS)
+        first.run("run", "one", "--wait")
+        for _ in range(rounds):
+            time.sleep(1)
+            size, answer = cost_of(lambda: agents.network.bytes_of(first.address), first, "runs", "one")
+            answers = [answer] + [first.run(command, status=None) for command in ("jobs", "status", "runs", "queue")]
+            results.append((size, sum(answer.returncode != 0 for answer in answers)))
+        return results
+
+
+def measure_fleet(table, rounds, node_count):
+    if not traffic.can_run(table, "fleet"):
+        return
+    for (size, incomplete), (floor, _) in zip(ask_fleet(node_count, rounds), ask_fleet(3, rounds)):
+        table.add(f"runs JOB on {node_count} nodes (bare: on 3)", size, floor, "B", "<= 3")
+        table.add("  incomplete answers to five commands", incomplete, None, "", "0")
