@@ -126,7 +126,7 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
         return;
     // The newest run is sent however old it is. A cursor does not settle open due times, but a record does.
     struct effect_query newest = {
-        .kind = EFFECT_QUERY_DUE, .since_ms = item->request.decided_ms + 1, .until_ms = wall_ms, .limit = 1};
+        .kind = EFFECT_QUERY_RUNS, .since_ms = item->request.decided_ms + 1, .until_ms = wall_ms, .limit = 1};
     start_query(takeovers, answer, &newest, &(struct takeover_query){.item = index, .is_history = true});
     if (!sends_history(takeovers, &item->previous_owner))
         return;

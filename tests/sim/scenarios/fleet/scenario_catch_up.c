@@ -16,6 +16,7 @@
 struct cost {
     uint64_t verified;      // signature checks of ledger records
     uint64_t bytes;         // sent over all links
+    uint64_t pushed_bytes;  // of records that no offer preceded, such as those with takeover replies
     uint64_t takeovers;     // (job, peer) pairs in takeover requests
     uint64_t largest_burst; // most bytes that one node sent within one millisecond
     int64_t compared_ms;    // longest period of the job "frequent" that a replica was asked to read
@@ -52,6 +53,7 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
     burst_ms = net->self->now_ms;
     cost.largest_burst = MAX_OF(cost.largest_burst, burst);
     cost.bytes += body.size;
+    cost.pushed_bytes += type == MESSAGE_STORE ? body.size : 0;
     cost.takeovers += type == MESSAGE_TAKEOVER ? bytes_load(body.data, 4) : 0;
     return __real_links_send(net, node, type, body);
 }
@@ -123,7 +125,9 @@ static void define_jobs(struct sim *sim, size_t count, struct sim_job job)
 // --- a replica returns ---
 
 // The jobs run while one of three nodes is off, and stop before it returns. All that follows is its catch-up.
-static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, const char *output)
+// If `disk_ms` is not 0, each of its disk writes then takes that long.
+static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, const char *output,
+                         uint64_t disk_ms)
 {
     struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
     struct sim_node *late = sim->nodes[2];
@@ -138,13 +142,17 @@ static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, 
     const uint64_t missed_bytes = record_bytes(sim->nodes[0]) - record_bytes(late);
     print_message("missed: %u records, %u kB\n", (unsigned)missed, (unsigned)(missed_bytes / 1000));
     (void)take_cost(NULL);
+    if (disk_ms)
+        late->disk.min_ms = late->disk.max_ms = disk_ms;
     sim_node_switch_on(late);
     sim_run(sim, SECONDS(60));
     const struct cost back = take_cost("the return");
     assert_true(record_count(late) >= record_count(sim->nodes[0]));
     assert_in_range(back.verified, missed, missed + missed / 4);
     assert_in_range(back.bytes, missed_bytes, 2 * missed_bytes);
-    assert_in_range(back.takeovers, 1, 4 * job_count); // each job twice, from two peers
+    assert_in_range(back.pushed_bytes, 0, missed_bytes / 12);
+    if (!disk_ms)                                          // a slow node repeats its requests
+        assert_in_range(back.takeovers, 1, 4 * job_count); // each job twice, from two peers
     assert_in_range(back.largest_burst, 1, LINKS_FLOOD_BYTES);
     assert_int_equal(count_open(late, 0), 0);
     assert_int_equal(sim->check->duplicate_count, 0);
@@ -155,13 +163,20 @@ static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, 
 static void returning_replica_receives_each_record_about_once(void **state)
 {
     (void)state;
-    check_return(70, MINUTES(1), MINUTES(20), "say=20");
+    check_return(70, MINUTES(1), MINUTES(20), "say=20", 0);
+}
+
+// The node takes its jobs back while its catch-up is still going on.
+static void takeover_during_catch_up_brings_only_recent_runs(void **state)
+{
+    (void)state;
+    check_return(12, SECONDS(2), SECONDS(190), "say=20", 1500);
 }
 
 static void large_output_is_caught_up_in_small_batches(void **state)
 {
     (void)state;
-    check_return(3, SECONDS(10), MINUTES(4), "say=100000");
+    check_return(3, SECONDS(10), MINUTES(4), "say=100000", 0);
 }
 
 // The owner dies with a claim whose run is still going, and only one replica has heard of it.
@@ -381,6 +396,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(returning_replica_receives_each_record_about_once),
+        cmocka_unit_test(takeover_during_catch_up_brings_only_recent_runs),
         cmocka_unit_test(large_output_is_caught_up_in_small_batches),
         cmocka_unit_test(open_claim_that_arrives_by_catch_up_is_settled),
         cmocka_unit_test(takeover_cost_does_not_grow_with_history),
