@@ -75,7 +75,7 @@ struct effect_write {
 enum effect_query_kind {
     EFFECT_QUERY_RUNS,      // returns the run history of the newest `limit` due times that match the query
     EFFECT_QUERY_RUN,       // like EFFECT_QUERY_RUNS, but for the run whose id starts with run_prefix
-    EFFECT_QUERY_DUE,       // like EFFECT_QUERY_RUNS, but for the due times of `job` in [since_ms, until_ms]
+    EFFECT_QUERY_DUE,       // the history of all due times of `job` in [since_ms, until_ms]; ignores `limit`
     EFFECT_QUERY_SEGMENTS,  // up to `limit` output segments of `run`, starting at index `from`
     EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
     // Returns the history of the runs that were triggered by `cause`, such as a manual run request
@@ -103,7 +103,7 @@ struct effect_query {
     enum effect_query_kind kind;
     const char *job;                      // job name, or "" for all jobs
     char run_prefix[2 * RUN_ID_SIZE + 1]; // lower-case hex
-    struct run_id run;
+    struct run_id run; // if set for EFFECT_QUERY_RUN, a task is returned without the other tasks of its run
     struct hash cause;
     struct node_id target;
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING

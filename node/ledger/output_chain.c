@@ -82,6 +82,27 @@ static bool is_better(const struct output_chain *chain, const struct output_chai
     return fits != continues(chain, &than->segment) ? fits : link->rank > than->rank;
 }
 
+bool output_chain_find_gap(struct output_chain *chain, struct output_chain_gap *ret_gap)
+{
+    size_t length = 0, at = 0;
+    if (chain->count)
+        rank_links(chain);
+    for (size_t i = 0; i < chain->count; i++)
+        if (continues(chain, &chain->links[i].segment))
+            length = MAX_OF(length, chain->links[i].rank);
+    if (chain->has_reached_end || length >= OUTPUT_CHAIN_PAGE_COUNT)
+        return false;
+    struct output_chain_gap gap = {.index = chain->next_index + (uint32_t)length,
+                                   .count = OUTPUT_CHAIN_PAGE_COUNT - (uint32_t)length};
+    while (at < chain->count && chain->links[at].segment.index < gap.index)
+        at++;
+    gap.is_certain = at < chain->count || !hash_is_zero(&chain->end);
+    if (at < chain->count)
+        gap.count = MIN_OF(gap.count, MAX_OF(chain->links[at].segment.index - gap.index, 1U));
+    *ret_gap = gap;
+    return true;
+}
+
 // Notes that the chain is broken between the current position and `until`, and moves on to there.
 static void report_gap(struct output_chain *chain, uint64_t until, output_chain_visit *visit, void *context)
 {

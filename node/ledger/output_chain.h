@@ -39,6 +39,12 @@ struct output_chain_piece {
     bool is_gap;       // the note says that output is missing or cannot be verified here
     struct bytes data; // for a note, a packed reason; valid only during the call
 };
+
+struct output_chain_gap { // the first segments that a page lacks
+    uint32_t index, count;
+    bool is_certain; // a later segment or the result shows that they exist
+};
+
 typedef void output_chain_visit(void *context, const struct output_chain_piece *piece);
 
 void output_chain_deinit(struct output_chain *chain);
@@ -46,6 +52,9 @@ void output_chain_deinit(struct output_chain *chain);
 void output_chain_expect(struct output_chain *chain, const struct hash *end, uint64_t size_bytes);
 // Adds a copy of the segment to the page. The caller has checked that the run's executor signed it.
 void output_chain_add(struct output_chain *chain, const struct ledger_segment *segment);
+// Returns false if the collected segments continue the chain up to its end, or for a whole page. Otherwise
+// sets *ret_gap.
+bool output_chain_find_gap(struct output_chain *chain, struct output_chain_gap *ret_gap);
 // Delivers the page in order and empties it. Segments beyond OUTPUT_CHAIN_PAGE_COUNT are dropped and must be
 // requested again, because a node that lacks some segments fills its page with later ones.
 void output_chain_read(struct output_chain *chain, output_chain_visit *visit, void *context);

@@ -98,7 +98,7 @@ static void track_last_line(struct bytes data, struct print_text *line, size_t *
     }
 }
 
-struct print_text last_run_fetch_line(const struct client *origin, const struct run_id *run,
+struct print_text last_run_fetch_line(const struct client *origin, const char *job, const struct run_id *run,
                                       uint64_t until_ms)
 {
     const struct print_text id = print_hex(run, sizeof *run);
@@ -107,7 +107,7 @@ struct print_text last_run_fetch_line(const struct client *origin, const struct 
     struct control_reply reply;
     size_t size = 0;
     if (clock_now_ms() <= until_ms && client_open_quietly(origin->directory, &client)) {
-        client_send(&client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+        client_send(&client, &(struct control_request){.kind = CONTROL_LOGS, .job = job, .run = id.text});
         while (client_next(&client, CONTROL_REPLY_LOG, &reply) &&
                (reply.is.log.offset < READ_SIZE_MIN || clock_now_ms() <= until_ms))
             if (reply.is.log.stream)

@@ -38,7 +38,7 @@ struct last_run last_run_fetch(struct client *client, const char *job, enum ledg
 // Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start, over a
 // second connection to the agent that the client `origin` is connected to. Returns an empty text if the
 // deadline passes first.
-struct print_text last_run_fetch_line(const struct client *origin, const struct run_id *run,
+struct print_text last_run_fetch_line(const struct client *origin, const char *job, const struct run_id *run,
                                       uint64_t until_ms);
 
 #endif

@@ -189,7 +189,7 @@ void fail_check_job(struct doctor_context *doctor, const struct job_facts *facts
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
         row->output_bytes && !row->task_count && doctor_has_time(doctor)
-            ? last_run_fetch_line(&doctor->client, &row->run, clock_now_ms() + READ_MS)
+            ? last_run_fetch_line(&doctor->client, facts->job, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
     const struct print_text at = doctor_time(doctor, still_fails ? failures.first->due_ms : row->due_ms);
     const struct print_text when = count == 1

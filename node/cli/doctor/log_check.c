@@ -31,13 +31,13 @@ struct log_size {
     char unreachable[NAME_SIZE];
 };
 
-static struct log_size read_log(struct doctor_context *doctor, const struct control_run *row)
+static struct log_size read_log(struct doctor_context *doctor, const char *job, const struct control_run *row)
 {
     const struct print_text id = print_hex(&row->run, sizeof row->run);
     const struct control_reply *end = &doctor->client.end;
     struct log_size log_size = {0};
     struct control_reply reply;
-    doctor_send(doctor, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+    doctor_send(doctor, &(struct control_request){.kind = CONTROL_LOGS, .job = job, .run = id.text});
     while (doctor_next(doctor, CONTROL_REPLY_LOG, &reply))
         log_size.kept_bytes += reply.is.log.stream ? reply.is.log.data.size : 0;
     for (size_t i = 0; i < end->unreachable_count; i++)
@@ -72,7 +72,7 @@ static void add_gap(struct doctor_context *doctor, const struct job_facts *facts
 static void check_bytes(struct doctor_context *doctor, const struct job_facts *facts,
                         const struct control_run *row)
 {
-    const struct log_size log_size = read_log(doctor, row);
+    const struct log_size log_size = read_log(doctor, facts->job, row);
     const struct print_text has = print_format("has %s of %s", print_size(log_size.kept_bytes).text,
                                                print_size(row->output_bytes).text);
     if (log_size.kept_bytes >= row->output_bytes || doctor->timed_out)

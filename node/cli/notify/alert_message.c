@@ -69,13 +69,13 @@ static struct print_text time_text(int64_t at_ms)
 
 // --- the log ---
 
-void alert_message_find_tail(struct client *client, const struct run_id *run, size_t line_count,
-                             struct buffer *out)
+void alert_message_find_tail(struct client *client, const char *job, const struct run_id *run,
+                             size_t line_count, struct buffer *out)
 {
     const struct print_text id = print_hex(run, sizeof *run);
     struct control_reply reply;
     CLEANUP(buffer_deinit) struct buffer tail = {0};
-    client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+    client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .job = job, .run = id.text});
     while (client_next(client, CONTROL_REPLY_LOG, &reply)) {
         const struct control_log *log = &reply.is.log;
         if (log->stream)
@@ -98,10 +98,11 @@ void alert_message_find_tail(struct client *client, const struct run_id *run, si
 
 // Quotes the last lines of the run's output, each prefixed with "| " so that it cannot pass for katydid's own
 // text. Of a line with carriage returns, such as a progress bar, only the final state is kept.
-static void add_tail(struct client *client, const struct run_id *run, struct alert_message *message)
+static void add_tail(struct client *client, const char *job, const struct run_id *run,
+                     struct alert_message *message)
 {
     CLEANUP(buffer_deinit) struct buffer tail = {0};
-    alert_message_find_tail(client, run, ALERT_MESSAGE_LINE_COUNT, &tail);
+    alert_message_find_tail(client, job, run, ALERT_MESSAGE_LINE_COUNT, &tail);
     if (tail.size)
         buffer_add_u8(&message->text, '\n');
     for (size_t at = 0; at < tail.size;) {
@@ -291,7 +292,7 @@ static void format_job_alert(struct client *client, const struct alert *alert, c
     if (found->success.last_due_ms > alert->bad_ms)
         add_last_success(found, message);
     if (row->output_bytes && message->has_logs)
-        add_tail(client, &row->run, message);
+        add_tail(client, found->job, &row->run, message);
     buffer_add_u8(&message->text, '\n');
     if (channel)
         add_line(message, "katydid notify test %s", channel);

@@ -36,7 +36,7 @@ void alert_message_deinit(struct alert_message *message);
 
 // Appends the last `line_count` lines of a run's output, unescaped. Missing output is named in a line of
 // its own. Appends nothing if the run is unknown.
-void alert_message_find_tail(struct client *client, const struct run_id *run, size_t line_count,
-                             struct buffer *out);
+void alert_message_find_tail(struct client *client, const char *job, const struct run_id *run,
+                             size_t line_count, struct buffer *out);
 
 #endif

@@ -3,6 +3,7 @@
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/output_sources.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
@@ -21,13 +22,25 @@ enum {
 
 void api_logs_more(struct api *api, struct answer *answer)
 {
+    if (answer->stage == ANSWER_POLLING) // nodes that did not reply get another chance
+        answer->unreachable_count = answer->sources.doubt_count = 0;
     answer->stage = ANSWER_SEGMENTS;
     answer->is_behind = false;
-    struct effect_query query = {.kind = EFFECT_QUERY_SEGMENTS,
-                                 .job = "",
-                                 .run = answer->run,
-                                 .from = answer->output.next_index,
-                                 .limit = ANSWER_LOGS_PAGE};
+    output_sources_rewind(answer);
+    (void)output_sources_query_page(api->ingest, answer); // the local disk is always asked
+}
+
+// Asks all nodes that may know the requested run.
+static void search_run(struct api *api, struct answer *answer)
+{
+    answer->stage = ANSWER_GATHERING;
+    struct effect_query query = {.kind = answer->run_prefix[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
+                                 .job = answer->job,
+                                 // Exclude runs that are scheduled but not due yet: they have no output
+                                 .until_ms = api->self->wall_ms,
+                                 .limit = answer->node[0] ? ANSWER_LOGS_NODE_SEARCH : 5,
+                                 .failed = answer->failed};
+    snprintf(query.run_prefix, sizeof query.run_prefix, "%s", answer->run_prefix);
     peer_query_fleet(api->ingest, answer, &query);
 }
 
@@ -44,14 +57,10 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     if (!api_select_node(api, answer, request))
         return;
-    struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
-                                 .job = request->run[0] ? "" : answer->job,
-                                 // Exclude runs that are scheduled but not due yet: they have no output
-                                 .until_ms = api->self->wall_ms,
-                                 .limit = answer->node[0] ? ANSWER_LOGS_NODE_SEARCH : 5,
-                                 .failed = request->failed};
-    snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
-    peer_query_fleet(api->ingest, answer, &query);
+    answer->stage = ANSWER_FINDING_RUN;
+    output_sources_of_job(api->ingest, answer, answer->job);
+    if (strlen(answer->run_prefix) < 2 * RUN_ID_SIZE || !output_sources_query_run(api->ingest, answer, NULL))
+        search_run(api, answer);
 }
 
 // Returns true if the run may have output: it has ended, is running, or its node died after sending output to
@@ -83,14 +92,11 @@ static const struct history_item *choose_due(struct api *api, const struct answe
 // Looks up the result of a followed run that is no longer in progress, to verify the output against it.
 static void query_result(struct api *api, struct answer *answer)
 {
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_RUN, .job = "", .until_ms = api->self->wall_ms, .limit = 5};
     hex_encode(answer->run.b, RUN_ID_SIZE, answer->run_prefix);
-    snprintf(query.run_prefix, sizeof query.run_prefix, "%s", answer->run_prefix);
-    answer->stage = ANSWER_GATHERING;
-    answer->has_run = false;
+    answer->stage = ANSWER_FINDING_RUN;
     answer->result_polls--;
-    peer_query_fleet(api->ingest, answer, &query);
+    output_sources_rewind(answer);
+    (void)output_sources_query_run(api->ingest, answer, NULL); // the local disk is always asked
 }
 
 static void poll_later(const struct api *api, struct answer *answer)
@@ -118,19 +124,22 @@ static void page_done(struct api *api, struct answer *answer)
         // Without a result, a follower cannot know that it has seen the end of the output.
         if (answer->follow && !answer->has_result && answer->output.next_index)
             answer_unreachable(answer, fleet_node_name(api->fleet, &answer->executor));
+        output_sources_finish(api->ingest, answer);
         answer_finish_logs(api->answers, answer);
     }
 }
 
-static void read_output(struct api *api, struct answer *answer, const struct history_run *run)
+static void read_output(struct api *api, struct answer *answer, const struct history_item *due,
+                        const struct history_run *run)
 {
-    bool is_again = run_id_equal(&answer->run, &run->run);
+    bool is_again = answer->has_run;
     answer->run = run->run;
     answer->executor = run->executor;
     answer->has_run = true;
     answer->has_result |= run->status != LEDGER_OPEN;
     if (run->status != LEDGER_OPEN)
         output_chain_expect(&answer->output, &run->log, run->output_bytes);
+    output_sources_of_run(api->ingest, answer, due, run);
     if (!is_again && answer->follow)
         answer->result_polls = answer_is_live(answer, &run->run) ? ANSWER_LOGS_RESULT_POLLS : 1;
     if (is_again && !answer->has_result && answer->result_polls)
@@ -165,12 +174,24 @@ const struct history_item *api_find_run(const struct answer *answer, const struc
     return NULL;
 }
 
-void api_logs_done(struct api *api, struct answer *answer)
+// Continues the lookup of a run by its full id. A run without output may consist of tasks, which only a
+// search finds completely.
+static void lookup_done(struct api *api, struct answer *answer)
 {
-    if (answer->has_run) {
-        page_done(api, answer);
+    const struct history_run *run = NULL;
+    const struct history_item *due = api_find_run(answer, &run);
+    const bool has_ended = due && run->status != LEDGER_OPEN && run->status != LEDGER_LOST;
+    if (!has_ended && output_sources_query_run(api->ingest, answer, run))
         return;
-    }
+    const bool is_task = due && !node_id_is_zero(&due->key.target);
+    if (due && (answer->has_run || run->output_bytes || is_task))
+        read_output(api, answer, due, run);
+    else
+        search_run(api, answer);
+}
+
+static void search_done(struct api *api, struct answer *answer)
+{
     api_sort_history(api, answer, &answer->history);
     const struct history_run *run = NULL;
     const struct history_item *due =
@@ -181,7 +202,7 @@ void api_logs_done(struct api *api, struct answer *answer)
         api_reply_tasks(api, answer, due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {
-        read_output(api, answer, run);
+        read_output(api, answer, due, run);
     } else if (answer->is_own_only) {
         answer_close(api->answers, answer, 4,
                      "this node is a worker and has no such run; ask a peer from `katydid members`");
@@ -200,4 +221,14 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` shows when it is due",
                      answer->job, answer->job);
     }
+}
+
+void api_logs_done(struct api *api, struct answer *answer)
+{
+    if (answer->stage == ANSWER_FINDING_RUN)
+        lookup_done(api, answer);
+    else if (answer->stage == ANSWER_GATHERING)
+        search_done(api, answer);
+    else if (!output_sources_query_page(api->ingest, answer))
+        page_done(api, answer);
 }

@@ -107,8 +107,7 @@ static void query_peers(struct ingest *ingest, struct answer *answer, const stru
     targets_query(ingest, answer, message, only, only_count);
 }
 
-// Sends a disk query to the peers as well.
-static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
+static struct message_query message_of(const struct effect_query *query)
 {
     assert(query->kind < COUNT_OF(HISTORY_TYPES));
     struct message_query message = {.type = HISTORY_TYPES[query->kind],
@@ -122,12 +121,27 @@ static void forward_query(struct ingest *ingest, struct answer *answer, const st
                                     .failed = query->failed};
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
+    return message;
+}
+
+// Sends a disk query to the peers as well.
+static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
+{
+    const struct message_query message = message_of(query);
     const struct job *job =
         answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
     if (job && job->row && (!job->spec.is_per_node || answer->only_replicas))
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
     query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
+}
+
+static void query_disk(struct ingest *ingest, const struct effect_query *query)
+{
+    // Write the run results that are still buffered in memory, so that the query sees every finished run.
+    coalesce_write_all(ingest->runs);
+    ledger_flush(ingest->runs);
+    outbox_query(&ingest->self->outbox, query);
 }
 
 // Appends the local runs of `job` ("" for all) that have started and have no result yet. Call when a disk
@@ -156,10 +170,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))
         add_live_runs(ingest, query->job, &answer->live, &answer->live_count);
     query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
-    // Write the run results that are still buffered in memory, so that the query sees every finished run.
-    coalesce_write_all(ingest->runs);
-    ledger_flush(ingest->runs);
-    outbox_query(&ingest->self->outbox, query);
+    query_disk(ingest, query);
     if (!answer->local)
         forward_query(ingest, answer, query);
 }
@@ -207,6 +218,23 @@ void peer_query_metrics(struct ingest *ingest, struct answer *answer, const stru
     message_query_encode(&message, &body);
     (void)query_window_add(ingest, answer, node, MESSAGE_QUERY_METRICS, buffer_view(&body));
     query_window_advance(ingest);
+}
+
+bool peer_query_node(struct ingest *ingest, struct answer *answer, struct effect_query *query,
+                     const struct node_id *node)
+{
+    answer_begin_query(ingest->answers, answer);
+    query->query = answer->query;
+    if (node_id_equal(node, &ingest->self->id)) {
+        answer->waiting = 1;
+        query_disk(ingest, query);
+    } else {
+        const struct message_query message = message_of(query);
+        query_peers(ingest, answer, &message, node, 1);
+    }
+    if (!answer->waiting)
+        answer->query = 0;
+    return answer->waiting > 0;
 }
 
 // --- answering peers ---
@@ -348,10 +376,7 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .wants_end = looks_for_runs(kind)};
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
-    // Write the run results that are still buffered in memory, so that the query sees every finished run.
-    coalesce_write_all(ingest->runs);
-    ledger_flush(ingest->runs);
-    outbox_query(&ingest->self->outbox, &query);
+    query_disk(ingest, &query);
 }
 
 bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,

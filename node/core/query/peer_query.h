@@ -61,6 +61,11 @@ void peer_query_preflight(struct ingest *ingest, struct answer *answer, const st
 void peer_query_metrics(struct ingest *ingest, struct answer *answer, const struct node_id *node,
                         const char *after);
 
+// Like peer_query_fleet(), but asks only `node`, which may be the local one, and keeps the request's lists of
+// live runs and unreachable nodes. Returns false if the node is offline or may not be asked.
+bool peer_query_node(struct ingest *ingest, struct answer *answer, struct effect_query *query,
+                     const struct node_id *node);
+
 // Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.
 bool peer_query_received(struct ingest *ingest, const struct node_id *from, enum message_type type,
                          struct bytes body);

@@ -26,6 +26,7 @@ struct net;
 
 enum answer_stage {
     ANSWER_GATHERING,     // receiving rows
+    ANSWER_FINDING_RUN,   // asking one node after another for the records of one run
     ANSWER_SEGMENTS,      // receiving a page of run output
     ANSWER_SENDING,       // sending a page of run output to a slow client
     ANSWER_FOLLOWING,     // streaming the output of a local run in progress
@@ -59,6 +60,18 @@ struct answer_list {            // filter and progress of a job listing (api/api
     struct heap soonest;
     struct control_tally tally;
     uint32_t sent_count;
+};
+
+enum { ANSWER_OUTPUT_SOURCE_MAX = 8 };
+
+struct answer_output_sources { // the nodes that may have a run's output (query/output_sources.h)
+    char job[NAME_JOB_SIZE];
+    struct node_id nodes[ANSWER_OUTPUT_SOURCE_MAX]; // in the order of asking; the first is the local node
+    size_t count, next;
+    bool is_second_pass;
+    struct output_chain_gap asked; // the range of the latest query
+    size_t unreachable_count;      // length of the request's unreachable list before that query
+    size_t doubt_count; // the first so many nodes of that list may know a later run than the chosen one
 };
 
 struct answer_source { // a node that is queried for metrics
@@ -132,7 +145,7 @@ struct answer {
     uint32_t limit;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
     bool only_replicas; // like `replicas`, but also for a job that runs on every node
-    bool has_run;       // for a LOGS request: true once the full run id is known
+    bool has_run;       // for a LOGS request: true once the run has been chosen
     bool has_result;    // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
     uint8_t result_polls;
@@ -156,6 +169,7 @@ struct answer {
     struct answer_live_run *live; // owned; runs in progress on other nodes
     size_t live_count;
     struct output_chain output;
+    struct answer_output_sources sources;
     struct history history;
     struct history_end history_end; // the latest that any node has reported
     bool has_later_runs;            // for a WHY request: the runs after `at_ms` were queried too

@@ -184,6 +184,7 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
 struct walk {
     const struct effect_query *query;
     bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
+    bool omits_siblings; // a task is listed without the other tasks of its run
     struct series *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
     size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
@@ -234,7 +235,7 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
     *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
     bool is_inside =
         series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
-    return walk->sees_all && is_inside ? 0 : gather_series(set, series);
+    return walk->sees_all && is_inside ? 0 : gather_series(set, walk->omits_siblings ? item : series);
 }
 
 static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *statement, bool *ret_more)
@@ -372,7 +373,8 @@ static int answer_run(struct result_set *set, const struct effect_query *query, 
         return 0;
     sqlite3_stmt *statement =
         database_prepare(set->database, sql, SQL_VALUES(SQL_ID(search.low), SQL_ID(search.high)));
-    struct walk walk = {.query = &(struct effect_query){.limit = query->limit}};
+    struct walk walk = {.query = &(struct effect_query){.limit = query->limit},
+                        .omits_siblings = !run_id_equal(&query->run, &(struct run_id){{0}})};
     int outcome = walk_items(set, &walk, statement, ret_more);
     if (outcome || walk.listed_count)
         return outcome;

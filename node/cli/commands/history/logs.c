@@ -184,6 +184,7 @@ static int show_task(const struct command_line *line, struct client *client, con
     bool names_node = row->task_number && row->node[0];
     bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
     hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
+    snprintf(ref.job, sizeof ref.job, "%s", row->job); // so that the agent asks only the job's replicas
     print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "", names_node ? row->node : "",
                  run_text_of_reply(row), row->reason[0] ? ", " : "", reason_text(row->reason).text,
                  is_silent ? "; no output" : "");

@@ -170,7 +170,8 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
                   last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
     print_marked(text);
     if (last.output_bytes) {
-        const struct print_text line = last_run_fetch_line(&overview->client, &last.run, overview->until_ms);
+        const struct print_text line =
+            last_run_fetch_line(&overview->client, job->name, &last.run, overview->until_ms);
         if (line.text[0])
             wrap_line("    > ", line.text, 6);
     }

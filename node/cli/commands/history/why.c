@@ -369,7 +369,8 @@ static void find_last_line(const struct client *client, struct inquiry *inquiry)
     const struct control_why *why = &inquiry->why;
     bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
     if (has_failed && why->has_run && !inquiry->is_json && !inquiry->tasks.count)
-        inquiry->last_line = last_run_fetch_line(client, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
+        inquiry->last_line =
+            last_run_fetch_line(client, why->job, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
 }
 
 static void find_queue_entry(const struct client *client, struct inquiry *inquiry)

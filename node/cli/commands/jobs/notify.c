@@ -68,7 +68,7 @@ static void find_sending(struct client *client, const struct control_request *re
         reason_copy(ret->message, sizeof ret->message, reason_text(end.reason).text);
     }
     if (end.output_bytes)
-        alert_message_find_tail(client, &end.run, 1, &line);
+        alert_message_find_tail(client, request->job, &end.run, 1, &line);
     if (line.size > strlen(PREFIX) && memcmp(line.data, PREFIX, strlen(PREFIX)) == 0)
         buffer_drop_front(&line, strlen(PREFIX));
     if (line.size)
