@@ -31,6 +31,7 @@ import serf  # noqa: E402
 import serving  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
+import transfer  # noqa: E402
 
 RUN_COUNT = 1000
 TRUE = "/bin/true"
@@ -363,6 +364,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
+         "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 

@@ -67,7 +67,7 @@ def run_records(node):
     """Returns {id: size} of the node's history without cursors, or None if the database was copied during a write."""
     with tempfile.TemporaryDirectory() as folder:
         try:
-            for path in glob.glob(os.path.join(node.dir, "net", "katydid.db*")):  # the agent locks the original
+            for path in glob.glob(os.path.join(node.directory, "net", "katydid.db*")):  # the agent locks the original
                 shutil.copy(path, folder)
             with contextlib.closing(sqlite3.connect(os.path.join(folder, "katydid.db"))) as database:
                 return dict(database.execute("SELECT id, LENGTH(envelope) FROM ledger WHERE kind <> 0x44"))
