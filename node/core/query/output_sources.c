@@ -90,8 +90,10 @@ bool output_sources_query_run(struct ingest *ingest, struct answer *answer, cons
 {
     struct effect_query query = {.kind = EFFECT_QUERY_RUN, .job = "", .limit = 1};
     memcpy(query.run_prefix, answer->run_prefix, sizeof query.run_prefix);
-    if (claimed)
+    if (claimed) {
+        answer->executor = claimed->executor;
         add_source(&answer->sources, &claimed->executor);
+    }
     return hex_decode(query.run_prefix, query.run.b, sizeof query.run.b) &&
            query_next(ingest, answer, &query);
 }

@@ -34,8 +34,11 @@ struct answer_peer *query_window_add(struct ingest *ingest, struct answer *answe
                                  .is_queued = true,
                                  .resends_left = QUERY_RESEND_COUNT_MAX};
     buffer_add(&peer->request, request.data, request.size);
-    // Metrics add their nodes a few at a time, so each of them could pass for one of the first.
-    const bool is_exempt = ++answer->waiting <= QUERY_WINDOW_EXEMPT_COUNT && type != MESSAGE_QUERY_METRICS;
+    // Metrics add their nodes a few at a time, and `logs` asks the executor of one task after another, so
+    // each of those nodes could pass for one of the first.
+    const bool is_one_of_many =
+        type == MESSAGE_QUERY_METRICS || (!answer->follow && node_id_equal(node, &answer->executor));
+    const bool is_exempt = ++answer->waiting <= QUERY_WINDOW_EXEMPT_COUNT && !is_one_of_many;
     if (is_exempt || links_is_open(ingest->net, node))
         query_window_send(ingest, peer);
     return peer;

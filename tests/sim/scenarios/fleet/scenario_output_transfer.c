@@ -278,6 +278,31 @@ static void tasks_of_all_nodes_come_from_one_replica(void **state)
     scenario_end(roles.sim);
 }
 
+// The window closes its links again, so a thousand tasks in progress do not leave a thousand links open.
+static void executor_of_a_task_in_progress_is_asked_through_the_window(void **state)
+{
+    (void)state;
+    const struct roles roles =
+        begin_run(6, (struct sim_job){.spread = DEFINITION_SPREAD_ALL, .work = {"for=400000", "say=100"}});
+    const struct answers *answers = &roles.outsider->core->answers;
+    size_t windowed_count = 0;
+    sim_run(roles.sim, MINUTES(5));
+    for (size_t i = 0; i < roles.sim->node_count; i++) {
+        char run[2 * RUN_ID_SIZE + 1];
+        hex_encode(roles.sim->nodes[i]->core->runs.items[0]->id.b, RUN_ID_SIZE, run);
+        struct sim_answer *answer = start_reading(roles.outsider, run, false);
+        while (!answer->is_done && sim_step(roles.sim)) {
+            assert_in_range(answers->peer_count, 0, 1);
+            windowed_count += answers->peer_count && answers->peers[0].is_in_window;
+        }
+        const struct reading reading = finish_reading(roles.sim, answer);
+        assert_int_equal(reading.exit_status, 0);
+        assert_int_equal(reading.size, 100);
+    }
+    assert_true(windowed_count > 0);
+    scenario_end(roles.sim);
+}
+
 static void output_of_a_worker_counts_uncompressed(void **state)
 {
     (void)state;
@@ -305,6 +330,7 @@ int main(void)
         cmocka_unit_test(follower_asks_only_the_executor),
         cmocka_unit_test(follower_reports_the_death_of_the_executor),
         cmocka_unit_test(tasks_of_all_nodes_come_from_one_replica),
+        cmocka_unit_test(executor_of_a_task_in_progress_is_asked_through_the_window),
         cmocka_unit_test(output_of_a_worker_counts_uncompressed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
