@@ -39,7 +39,7 @@ static struct last_run describe(const struct control_run *run, const struct cont
         .run = culprit->run,
         .output_bytes = culprit->has_run && !culprit->task_count ? culprit->output_bytes : 0};
     snprintf(last.node, sizeof last.node, "%s", culprit->node);
-    snprintf(last.reason, sizeof last.reason, "%s", reason_text(culprit->reason).text);
+    reason_copy(last.reason.packed, sizeof last.reason.packed, culprit->reason);
     return last;
 }
 

@@ -8,6 +8,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/output/print.h"
+#include "proto/reason/reason.h"
 
 enum {
     LAST_RUN_TIMEOUT_MS = 1500, // time limit for all queries of one command together
@@ -20,7 +21,7 @@ struct last_run { // all fields but the last two describe the same run
     struct run_id run;
     uint64_t output_bytes;
     char node[NAME_SIZE];
-    char reason[LIMIT_TEXT_SIZE_MAX + 1];
+    struct reason reason;
     uint64_t count; // how many scheduled runs in a row have failed, or 0 if unknown
     bool has_more;  // true if there may be more failures than `count`
 };

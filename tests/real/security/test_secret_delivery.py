@@ -84,6 +84,7 @@ class Delivery(fleet_case.FleetCase):
         code, reason = self.denial("lab/job")
         self.assertEqual(code, "secret_unknown")
         self.assertIn("katydid secret set lab/WORD", reason)
+        self.assertEqual(" ".join(node.run("status", status=None).stdout.split()).count("secret set lab/WORD"), 1)
         node.run("secret", "set", "lab/WORD", stdin="a\0b")
         self.assertEqual(self.denial("lab/job")[0], "secret_has_zero_byte")
         node.run("set", "lab/job", "--unset", "secret", "--secret-file", "WORD", "--shell", "wc -c < $WORD_FILE")

@@ -94,6 +94,8 @@ struct overview {
     uint64_t until_ms;        // after this deadline, no more optional details are fetched
     struct job_entry *failed; // owned: failed jobs
     size_t failed_count, failed_capacity;
+    struct reason *covered; // owned; findings that would repeat the line about a failed run
+    size_t covered_count, covered_capacity;
     struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
     struct job_entry retry;            // the earliest pending retry
     size_t retry_count;                // number of jobs with a pending retry
@@ -163,12 +165,14 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
         return false;
     const struct print_text repeats = print_format(", %llu times%s in a row", (unsigned long long)last.count,
                                                    last.has_more ? " or more" : "");
-    AUTO_FREE char *text =
-        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
-                  print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text,
-                  last.node[0] ? " on " : "", last.node, last.count > 1 ? repeats.text : "",
-                  last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
+    AUTO_FREE char *text = print_new(
+        "job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(last.status),
+        print_relative(MIN_OF(last.at_ms, clock_wall_ms()), clock_wall_ms()).text, last.node[0] ? " on " : "",
+        last.node, last.count > 1 ? repeats.text : "", last.reason.packed[0] ? ": " : "",
+        reason_text(last.reason.packed).text, last.output_bytes ? "logs" : "why", name);
     print_marked(text);
+    *APPEND(overview->covered, overview->covered_count, overview->covered_capacity) =
+        reason_make(REASON_FINDING_JOB_PROBLEM, job->name, last.reason.packed);
     if (last.output_bytes) {
         const struct print_text line =
             last_run_fetch_line(&overview->client, job->name, &last.run, overview->until_ms);
@@ -181,6 +185,9 @@ static bool print_failed(struct overview *overview, const struct job_entry *job)
 // Prints one problem that the agent reported. For a failed job, adds the details of its last run.
 static void print_problem(struct overview *overview, const struct control_problem *finding)
 {
+    for (size_t i = 0; i < overview->covered_count; i++)
+        if (strcmp(overview->covered[i].packed, finding->text) == 0)
+            return;
     const bool is_failure = reason_code(finding->text) == REASON_FINDING_JOB_FAILED;
     for (size_t i = 0; is_failure && i < overview->failed_count; i++)
         if (strcmp(overview->failed[i].name, finding->subject) == 0 &&
@@ -260,6 +267,7 @@ static void print_overview(const struct control_status *status, const struct cli
     }
     client_close(&overview.client);
     free(overview.failed);
+    free(overview.covered);
 }
 
 // ---- the command ----

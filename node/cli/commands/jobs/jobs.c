@@ -122,7 +122,7 @@ static void add_reasons(struct client *client, struct list *list)
             continue;
         const struct last_run last = last_run_fetch(client, row->job.job, row->job.last_status, until_ms);
         if (last.status == row->job.last_status)
-            row->reason = copy_text(list, last.reason);
+            row->reason = copy_text(list, reason_text(last.reason.packed).text);
     }
 }
 
