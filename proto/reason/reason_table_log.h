@@ -69,6 +69,9 @@
     ROW(LOG_EVENTS_RESUMED, OTHER, "events are no longer held back by the hourly rate limit") \
     ROW(LOG_UPSTREAM_NOT_OK, OTHER, \
         "not triggered: the outcome of upstream job {upstream:job} was {outcome}") \
+    ROW(LOG_UPSTREAM_RANGE_TOO_LONG, OTHER, \
+        "this node missed more than {limit:number} runs of {upstream:job} at once; the tasks that follow " \
+        "its runs from {first:time} to {last:time} stay open until their catch-up window closes") \
     ROW(LOG_CONDITION_WAIT, OTHER, "waiting up to {limit:duration} for a condition: {condition:reason}") \
     ROW(LOG_OFFLOADED, OTHER, "dispatched to {node}, which has free capacity") \
     ROW(LOG_CLAIM_UNCONFIRMED, OTHER, "stopped waiting for the replica {node} to store the claim") \

@@ -278,6 +278,13 @@ static bool has_ended_attempt(const struct trigger_sources *sources, const struc
     return due && attempts_last_ended(due);
 }
 
+static bool follows_tasks(struct trigger_sources *sources, const struct completions_downstream *downstream,
+                          const char *job)
+{
+    return downstream->job->spec.is_per_node &&
+           is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK);
+}
+
 // Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
 // a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
 // on all nodes alike, unless it finds a task that has already begun.
@@ -290,12 +297,9 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
         if (is_suspended && !has_ended_attempt(sources, row_occurrence(row)))
             return false;
     }
-    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
-        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
-        if (downstream->job->spec.is_per_node &&
-            is_wanted(downstream, job, completions_is_hook(sources, job), LEDGER_OK))
+    for (size_t i = 0; i < sources->completions.downstream_count; i++)
+        if (follows_tasks(sources, &sources->completions.downstreams[i], job))
             return true;
-    }
     return false;
 }
 
@@ -356,6 +360,16 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
         add_item(sources, row, &fields);
 }
 
+// Writes to the event log of each downstream job that the range's due times from `first_ms` on close no task.
+static void log_range_limit(struct trigger_sources *sources, const struct ledger_skip *skip, int64_t first_ms)
+{
+    const struct completions *store = &sources->completions;
+    for (size_t i = 0; sources->self->is_ready && i < store->downstream_count; i++)
+        if (follows_tasks(sources, &store->downstreams[i], skip->occurrence.job))
+            event_log_add(sources->self, store->downstreams[i].job, NULL, REASON_LOG_UPSTREAM_RANGE_TOO_LONG,
+                          RANGE_COUNT_MAX, skip->occurrence.job, first_ms, skip->last_due_ms);
+}
+
 // Stores the later due times of a skip record for a range of this node's tasks, as far as a downstream run
 // may still wait for them. They only close downstream tasks. They trigger nothing, because a runner can
 // verify only the first due time of a range.
@@ -372,12 +386,17 @@ static void add_skipped_range(struct trigger_sources *sources, const struct even
         return;
     const bool would_trigger = completions_is_awaited(sources, job->name, skip->status) ||
                                was_awaited(sources, job->name, skip->status);
+    const bool is_new = !is_stored(&sources->completions, row, 1);
     struct event_row single = *row;
     int64_t due_ms = MAX_OF(first->due_ms, skip->at_ms - COMPLETIONS_WINDOW_MS);
     for (uint32_t i = 1;
-         i < RANGE_COUNT_MAX && due_next(job->triggers[first->trigger].compiled, due_ms, &due_ms) &&
-         due_ms <= skip->last_due_ms;
+         due_next(job->triggers[first->trigger].compiled, due_ms, &due_ms) && due_ms <= skip->last_due_ms;
          i++) {
+        if (i == RANGE_COUNT_MAX) {
+            if (is_new)
+                log_range_limit(sources, skip, due_ms);
+            return;
+        }
         single.is.skip.occurrence.due_ms = due_ms;
         const struct completions_item fields = {
             .occurrence = single.is.skip.occurrence,

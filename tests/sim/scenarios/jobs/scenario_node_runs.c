@@ -623,6 +623,35 @@ static void success_on_one_node_is_not_the_last_run(void **state)
     scenario_end(sim);
 }
 
+static void count_range_limits(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_EVENT_LOG &&
+                        reason_code(reply->is.log_entry.what) == REASON_LOG_UPSTREAM_RANGE_TOO_LONG;
+}
+
+static void missed_range_beyond_the_limit_is_in_the_event_log(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(
+        node, &(struct sim_job){.name = "dump", .every_ms = SECONDS(10), .spread = DEFINITION_SPREAD_ALL});
+    scenario_define(node,
+                    &(struct sim_job){.name = "pack", .waits = &AFTER_DUMP, .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, SECONDS(15));
+    for (size_t expected = 0; expected < 2; expected++) {
+        size_t count = 0;
+        sim_node_power_cut(node);
+        sim_run(sim, MINUTES(expected ? 50 : 5));
+        sim_node_switch_on(node);
+        sim_run(sim, SECONDS(15));
+        scenario_request(node, &(struct control_request){.kind = CONTROL_WHY, .job = "main/pack"},
+                         count_range_limits, &count);
+        assert_int_equal(count, expected);
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -643,6 +672,7 @@ int main(void)
         cmocka_unit_test(dropped_summary_is_in_status_until_the_job_is_edited),
         cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
         cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
+        cmocka_unit_test(missed_range_beyond_the_limit_is_in_the_event_log),
         cmocka_unit_test(later_label_creates_no_past),
         cmocka_unit_test(later_label_starts_the_file_watcher),
         cmocka_unit_test(wider_selector_creates_no_past),
