@@ -111,8 +111,13 @@ static bool is_before_job(const struct jobs *jobs, const struct job *job, int64_
 
 bool evidence_has_records(const struct jobs *jobs, const struct job *job, const struct node_id *node)
 {
-    const struct contact_span span = contact_history_get(jobs->fleet, node);
-    if (span.is_silent || !span.is_alive)
+    struct contact_span span = contact_history_get(jobs->fleet, node);
+    // Only a message clears this flag, and most nodes of a large fleet never send one. Their stalls do end.
+    span.is_silent = false;
+    // The first replicas of a job that was added again have missed the runs of its earlier incarnations.
+    const bool is_readded =
+        job->incarnation > 1 && jobs->self->wall_ms - stamp_wall_ms(job->spec.since) < EVIDENCE_SYNC_MS;
+    if (stall_of(jobs->fleet, node) || is_readded)
         return false;
     const int64_t from_ms = receiving_since_ms(jobs, job, &span);
     return has_delivered(&span, from_ms) ||

@@ -58,7 +58,11 @@ size_t targets_find_offline(const struct ingest *ingest, const char *job,
                             struct node_id out[MESSAGE_OFFLINE_MAX])
 {
     const struct members *members = gossip_members(ingest->fleet->gossip);
+    const struct job *known = jobs_find(ingest->jobs, job);
     size_t count = 0;
+    // Each offline node costs a ranking, so in a large fleet only the replicas search.
+    if (known && known->row && !known->evidence.replica_ms && members->count > TARGETS_SMALL_FLEET_COUNT)
+        return 0;
     for (size_t i = 0; i < members->count && count < MESSAGE_OFFLINE_MAX; i++) {
         const struct members_node *member = members->nodes[i];
         if (member->state != MEMBERS_LEFT && !members_is_trusted(member) &&
@@ -224,43 +228,62 @@ static void ask_about_job(struct ingest *ingest, struct answer *answer, const st
     targets_follow(ingest, answer, &own);
 }
 
-// Returns true if the node has been online for a while, and no job is placed on it or stored there.
-static bool is_bystander(struct ingest *ingest, const struct node_id *id)
+// Returns true if so many other nodes are fit to own jobs that a metered one ranks only for a job that
+// selects nodes.
+static bool has_unmetered_replicas(struct ingest *ingest)
 {
-    const struct contact_span span = contact_history_get(ingest->fleet, id);
     const struct owner_view *view = owner_view_get(ingest->jobs);
-    size_t unmetered = 0;
-    for (size_t i = 0; i < view->count && unmetered < OWNER_REPLICA_COUNT; i++) {
-        const struct owner_view_node *node = &view->nodes[i];
-        unmetered += !node->entry->is_worker && node->takes_work && node->trusts_clock && !node->stall &&
-                     !node->is_returning && !is_metered(ingest, &node->rank.id);
-    }
-    if (unmetered < OWNER_REPLICA_COUNT || !span.is_alive || span.until_ms - span.since_ms < EVIDENCE_SYNC_MS)
-        return false;
+    size_t count = 0;
+    for (const struct owner_view_node *node = view->nodes; node < view->nodes + view->count; node++)
+        count += !node->entry->is_worker && node->takes_work && node->trusts_clock && !node->stall &&
+                 !node->is_returning && !is_metered(ingest, &node->rank.id);
+    return count >= OWNER_REPLICA_COUNT;
+}
+
+// Asks those of the `metered` nodes that store a job's records or are likely to run it. Returns false if it
+// takes too long to find out.
+static bool ask_involved(struct ingest *ingest, struct answer *answer, const struct node_id *metered,
+                         size_t count)
+{
+    const bool has_others = has_unmetered_replicas(ingest);
+    size_t score_count = 0;
     for (size_t i = 0; i < ingest->jobs->count; i++) {
-        struct job *job = ingest->jobs->items[i];
-        if (!job->row || !jobs_runs_on(ingest->jobs, job, id))
+        const struct job *job = ingest->jobs->items[i];
+        const bool has_tasks = job->spec.is_per_node || job->spec.fanout_kind;
+        if (!job->row ||
+            (has_others && job->spec.runs_anywhere && !has_tasks && !job->spec.max_clock_error_ms))
             continue;
-        if (job->spec.is_per_node || job->spec.fanout_kind)
+        score_count += owner_view_get(ingest->jobs)->count;
+        if (score_count > TARGETS_SCORE_COUNT_MAX)
             return false;
-        struct owner_rank rank = {0};
-        if (!job->spec.runs_anywhere || job->spec.max_clock_error_ms ||
-            view->count <= TARGETS_SMALL_FLEET_COUNT)
-            owner_rank(ingest->jobs, job, NULL, 0, &rank);
-        if (node_id_is_among(id, rank.nodes, rank.count))
-            return false;
+        struct owner_rank rank;
+        owner_rank(ingest->jobs, job, NULL, 0, &rank);
+        for (const struct node_id *id = metered; id < metered + count; id++)
+            if (node_id_is_among(id, rank.nodes, rank.count) ||
+                ((has_tasks || fleet_is_worker(ingest->fleet, id)) && jobs_runs_on(ingest->jobs, job, id)))
+                (void)ask(ingest, answer, id);
     }
     return true;
 }
 
-// Only a node itself knows its queue, its event log and the output of its runs in progress.
+// Only a node itself knows its queue, its event log, and what it did before it came back online.
 static void ask_fleet(struct ingest *ingest, struct answer *answer)
 {
     const bool may_spare =
         answer->targets.type == MESSAGE_QUERY_STATUS || answer->targets.type == MESSAGE_QUERY_RUNS;
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
-        if (!may_spare || !is_metered(ingest, &node->id) || !is_bystander(ingest, &node->id))
+    AUTO_FREE struct node_id *spared = NULL;
+    size_t count = 0, capacity = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        const struct contact_span span = contact_history_get(ingest->fleet, &node->id);
+        if (may_spare && is_metered(ingest, &node->id) && span.is_alive &&
+            span.until_ms - span.since_ms >= EVIDENCE_SYNC_MS)
+            *APPEND(spared, count, capacity) = node->id;
+        else
             (void)ask(ingest, answer, &node->id);
+    }
+    if (count && !ask_involved(ingest, answer, spared, count))
+        while (count)
+            (void)ask(ingest, answer, &spared[--count]);
 }
 
 static void report_offline(struct ingest *ingest, struct answer *answer, const struct node_id *only,

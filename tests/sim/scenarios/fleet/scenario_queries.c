@@ -152,12 +152,63 @@ static void history_is_found_after_all_replicas_were_drained(void **state)
     while (count)
         assert_int_equal(ask(replicas[--count], CONTROL_DRAIN, "").exit_status, 0);
     for (uint64_t wait_ms = 100; wait_ms < MINUTES(4); wait_ms *= 2) {
-        assert_int_equal(ask(asker, CONTROL_RUNS, "main/backup").runs[LEDGER_OK],
-                         scenario_starts(sim, "backup"));
+        const struct result result = ask(asker, CONTROL_RUNS, "main/backup");
+        assert_int_equal(result.runs[LEDGER_OK], scenario_starts(sim, "backup"));
+        // The drained nodes are asked for as long as their stand-ins may have only the recent runs.
+        assert_true(wait_ms < SECONDS(10) || result.asked >= 2 * OWNER_REPLICA_COUNT - 1);
         assert_int_equal(ask(asker, CONTROL_COUNTS, "").runs[LEDGER_OK], scenario_starts(sim, "backup"));
         sim_run(sim, wait_ms);
     }
     assert_in_range(ask(asker, CONTROL_RUNS, "main/backup").asked, 2, OWNER_REPLICA_COUNT);
+    scenario_end(sim);
+}
+
+static void history_is_found_after_the_job_was_added_again_elsewhere(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(8, NODE_COUNT);
+    struct sim_node *asker = outsider(sim, "main/backup", 0);
+    const struct sim_node *pinned = outsider(sim, "main/backup", 6);
+    sim_run(sim, MINUTES(1));
+    scenario_delete(asker, "backup"); // a new incarnation is ranked anew
+    scenario_define(
+        asker, &(struct sim_job){.name = "backup", .every_ms = HOURS(1), .node = pinned->identity->name});
+    assert_int_equal(ask(asker, CONTROL_RUNS, "main/backup").asked, NODE_COUNT - 1);
+    for (uint64_t wait_ms = 10; wait_ms < MINUTES(1); wait_ms *= 2) {
+        const struct result result = ask(asker, CONTROL_RUNS, "main/backup");
+        assert_int_equal(result.runs[LEDGER_OK], 1);
+        assert_true(wait_ms > SECONDS(1) || result.asked == NODE_COUNT - 1);
+        sim_run(sim, wait_ms);
+    }
+    assert_in_range(ask(asker, CONTROL_RUNS, "main/backup").asked, 2, OWNER_REPLICA_COUNT);
+    scenario_end(sim);
+}
+
+static void metered_node_is_asked_only_about_its_own_jobs(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(9, 5);
+    struct sim_node *metered = outsider(sim, "main/backup", 1), *asker = sim->nodes[0];
+    metered->profile = PROFILE_METERED;
+    sim_node_kill(metered);
+    sim_node_start(metered);
+    sim_run(sim, MINUTES(10));
+    const uint64_t before = query_bytes(metered);
+    assert_int_equal(ask(asker, CONTROL_STATUS, "").exit_status, 0);
+    assert_int_equal(ask(asker, CONTROL_JOBS, "").exit_status, 0);
+    assert_int_equal(ask(asker, CONTROL_COUNTS, "").runs[LEDGER_OK], 1);
+    assert_int_equal(ask(asker, CONTROL_RUNS, "").runs[LEDGER_OK], 1);
+    assert_int_equal(ask(asker, CONTROL_RUNS, "main/backup").runs[LEDGER_OK], 1);
+    assert_int_equal(query_bytes(metered), before);
+    scenario_define(metered, &(struct sim_job){.name = "sensor",
+                                               .every_ms = HOURS(1),
+                                               .node = metered->identity->name,
+                                               .work = {"exit=1"}});
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(run_and_wait(asker, "sensor").runs[LEDGER_FAILED], 1);
+    const struct result status = ask(asker, CONTROL_STATUS, "");
+    assert_int_equal(status.exit_status, 1);
+    assert_int_equal(status.asked, 4);
     scenario_end(sim);
 }
 
@@ -196,7 +247,12 @@ static void end_of_a_run_is_pushed_to_the_waiting_node(void **state)
 static void counts_equal_the_listed_runs(void **state)
 {
     (void)state;
+    static const char *const UPSTREAM[] = {"main/tick"};
+    static const struct definition_trigger AFTER = {
+        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1, .outcome = DEFINITION_OUTCOME_OK};
     static const struct sim_job JOBS[] = {
+        {.name = "tick", .every_ms = SECONDS(3)},
+        {.name = "downstream", .waits = &AFTER, .rate = 4000},
         {.name = "ranges", .every_ms = SECONDS(1)},
         {.name = "busy", .every_ms = SECONDS(1), .work = {"for=2500"}},
         {.name = "paused", .every_ms = SECONDS(20)},
@@ -214,7 +270,7 @@ static void counts_equal_the_listed_runs(void **state)
     struct sim *sim = scenario_begin_with_workers(5, 4, 1, START);
     for (size_t i = 0; i < COUNT_OF(JOBS); i++) {
         struct sim_job job = JOBS[i];
-        job.not_after_ms = scenario_time("2026-09-22 10:05:30");
+        job.not_after_ms = job.waits ? 0 : scenario_time("2026-09-22 10:05:30");
         scenario_define(sim->nodes[0], &job);
     }
     sim_run(sim, MINUTES(1));
@@ -233,6 +289,7 @@ static void counts_equal_the_listed_runs(void **state)
     scenario_until(sim, "2026-09-22 10:07:00");
     const struct result listed = ask(sim->nodes[0], CONTROL_RUNS, "");
     assert_true(listed.duplicates && listed.runs[LEDGER_FAILED] && listed.runs[LEDGER_SKIPPED]);
+    assert_true(scenario_starts(sim, "downstream") > 80); // more than one page
     for (size_t i = 0; i < 4; i++) {
         const struct result counted = ask(sim->nodes[i], CONTROL_COUNTS, "");
         for (size_t status = LEDGER_OPEN + 1; status <= LEDGER_OK; status++)
@@ -314,6 +371,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_job_is_asked_of_its_replicas_and_executors),
         cmocka_unit_test(history_is_found_after_all_replicas_were_drained),
+        cmocka_unit_test(history_is_found_after_the_job_was_added_again_elsewhere),
+        cmocka_unit_test(metered_node_is_asked_only_about_its_own_jobs),
         cmocka_unit_test(run_in_a_partition_is_found_as_soon_as_its_node_is_back),
         cmocka_unit_test(end_of_a_run_is_pushed_to_the_waiting_node),
         cmocka_unit_test(counts_equal_the_listed_runs),

@@ -329,6 +329,7 @@ static void every_query_type_round_trips_and_rejects_truncation(void **state)
         {.type = MESSAGE_QUERY_STATUS, .number = UINT64_MAX, .job = "main/a", .failed = true},
         {.type = MESSAGE_QUERY_QUEUE, .number = 3, .limit = 5},
         {.type = MESSAGE_QUERY_PREFLIGHT, .number = 4, .job = "main/a", .definition = {{6}}},
+        {.type = MESSAGE_QUERY_COUNTS, .number = 6, .failed = true, .jobs = {(const uint8_t *)"main/a", 7}},
         {.type = MESSAGE_QUERY_METRICS, .number = 5, .wants_jobs = true, .after_job = "main/b"}};
     for (const struct message_query *sent = queries; sent < queries + COUNT_OF(queries); sent++) {
         struct buffer body = {0};
@@ -345,6 +346,23 @@ static void every_query_type_round_trips_and_rejects_truncation(void **state)
         assert_string_equal(got.job, sent->job);
         assert_string_equal(got.after_job, sent->after_job);
         buffer_deinit(&body);
+    }
+}
+
+static void unbounded_lists_of_jobs_and_nodes_are_refused(void **state)
+{
+    (void)state;
+    static const struct node_id nodes[MESSAGE_WATCHED_MAX + 1];
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct message_query query = {.type = MESSAGE_QUERY_COUNTS, .jobs = bytes_of_text("main/a")}; // no NUL
+    message_query_encode(&query, &body);
+    assert_int_equal(message_query_decode(query.type, buffer_view(&body), &query), MESSAGE_MALFORMED);
+    for (size_t count = MESSAGE_WATCHED_MAX; count <= COUNT_OF(nodes); count++) {
+        struct message_watch watch = {1, nodes, count};
+        buffer_clear(&body);
+        message_watch_encode(&watch, &body);
+        assert_int_equal(message_watch_decode(bytes_of(body.data, body.size - 1), &watch), MESSAGE_MALFORMED);
+        assert_int_equal(message_watch_decode(buffer_view(&body), &watch) == 0, count == MESSAGE_WATCHED_MAX);
     }
 }
 
@@ -388,6 +406,7 @@ static void trailing_fields_are_ignored(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(unbounded_lists_of_jobs_and_nodes_are_refused),
         cmocka_unit_test(lists_keep_their_order),
         cmocka_unit_test(oversized_count_allocates_no_memory),
         cmocka_unit_test(takeover_reply_round_trips),
