@@ -47,12 +47,17 @@ uint64_t bootstrap_left_ms(const struct gossip *gossip)
     return has_met_all || !bootstrap_is_startup(gossip) ? 0 : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
 }
 
-// Returns the alive or suspect member at index `place` in id order, or this node if there is none.
+static bool may_introduce(const struct gossip *gossip, const struct members_node *node)
+{
+    return members_is_live(node) && !monitors_is_leaf(&gossip->members, node);
+}
+
+// Returns the possible introducer at index `place` in id order, or this node if there is none.
 static struct members_node *find_live(const struct gossip *gossip, size_t place)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (members_is_live(node) && place-- == 0)
+        if (may_introduce(gossip, node) && place-- == 0)
             return node;
     }
     return members_find(&gossip->members, &gossip->members.self);
@@ -61,16 +66,18 @@ static struct members_node *find_live(const struct gossip *gossip, size_t place)
 static size_t ring_count(const struct gossip *gossip)
 {
     size_t count = MAX_OF(fleet_count(gossip) / BOOTSTRAP_CLIENT_COUNT, (size_t)BOOTSTRAP_COUNT + 1);
-    return MAX_OF(MIN_OF(count, members_live_count(&gossip->members)), (size_t)1);
+    size_t live_count = members_live_count(&gossip->members);
+    live_count -= MIN_OF(live_count, gossip->members.monitors.leaf_count);
+    return MAX_OF(MIN_OF(count, live_count), (size_t)1);
 }
 
 // Returns this node's position among the nodes that hand out member lists at startup (the introducers), or
 // `count` if it is not one of them.
 static size_t ring_place(const struct gossip *gossip, size_t count)
 {
-    size_t place = 0;
+    size_t place = monitors_is_leaf(&gossip->members, gossip_find(gossip, &gossip->members.self)) ? count : 0;
     for (size_t i = 0; place < count && !members_is_self(&gossip->members, gossip->members.nodes[i]); i++)
-        place += members_is_live(gossip->members.nodes[i]);
+        place += may_introduce(gossip, gossip->members.nodes[i]);
     return place;
 }
 
@@ -116,7 +123,7 @@ void bootstrap_listed(struct gossip *gossip, const struct node_id *sender)
 // The request does not wait for the ack to that ping, because a busy node drops datagrams.
 static void query_introducer(struct gossip *gossip, struct members_node *node)
 {
-    bool is_fresh = node->answered && gossip->now_ms < node->contact_ms + 2 * gossip->interval_ms;
+    bool is_fresh = node->answered && gossip->now_ms < node->contact_ms + 2 * (uint64_t)GOSSIP_RETRY_MS;
     if (!is_fresh || !gossip_was_equal(gossip, GOSSIP_TABLE))
         detector_check(gossip, node, NULL);
     if (members_is_trusted(node) && !members_is_self(&gossip->members, node))

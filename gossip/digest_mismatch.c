@@ -53,6 +53,8 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
     mismatch->kinds[what].backoff_ms = backoff_ms;
     mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms;
     mismatch->kinds[what].reported_ms = gossip->now_ms;
+    if (what == GOSSIP_MEMBERS) // no sync removes a member that the peer has marked dead without a suspicion
+        probe_hurry(&gossip->probe, gossip->now_ms);
     outputs_add(&gossip->outbox,
                 &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = *peer, .what = what});
 }

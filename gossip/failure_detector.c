@@ -41,6 +41,13 @@ void detector_start(struct gossip *gossip)
     gossip->is_settled = false;
     gossip->settle_ms = gossip->now_ms + detector_grace_ms(gossip);
     gossip->failures = 0;
+    probe_hurry(&gossip->probe, gossip->now_ms);
+}
+
+// Returns true if loss and delay on the way to the member say something about this node's other paths.
+static bool is_typical(const struct gossip *gossip, const struct members_node *node)
+{
+    return node->profile <= MAX_OF(gossip->members.monitors.profile, gossip->members.monitors.fastest_other);
 }
 
 // Returns how long the member may be silent merely because a stream is retransmitting, or 0 if none is
@@ -56,26 +63,31 @@ static uint64_t stream_patience_ms(const struct gossip *gossip, const struct mem
 static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct members_node *node)
 {
     uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
-    // A member with a long probe interval needs more time to refute a suspicion.
-    minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
-    uint64_t timeout_ms =
-        suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
+    // A refutation takes longer over a slow link.
+    minimum_ms = MAX_OF(minimum_ms, 2 * probe_limit_ms(&gossip->probe, node));
+    // Few nodes besides its monitors have had an answer from a slow member, and could accuse it.
+    const size_t needed = node->profile != PROFILE_LAN && node->monitors.count
+                              ? MIN_OF(gossip->needed, node->monitors.count)
+                              : gossip->needed;
+    uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), needed);
     return MAX_OF(node->state_ms, node->evidence_ms) + MAX_OF(timeout_ms, stream_patience_ms(gossip, node));
 }
 
 // Returns true if a suspicion of the member, or its refutation, must cross a stream, a relay or a lossy
-// network. Gossip alone may then deliver it too late.
+// network. Gossip alone may then deliver it too late. Only its monitors probe a slow suspect for that reason.
 static bool is_remote(const struct gossip *gossip, const struct members_node *node)
 {
+    if (node->profile != PROFILE_LAN)
+        return node->monitors.turn_ms != 0;
     return routes_kind_of(&gossip->members, node) != ROUTES_DATAGRAM || node->route.is_dependent ||
            gossip->members.routes.has_relay || routes_is_lossy(&gossip->members.routes, gossip->now_ms);
 }
 
 static void set_suspicion_timer(struct gossip *gossip, struct members_node *node)
 {
-    // The timer fires once per interval, because the member may turn out to need probes only later.
+    // The timer fires repeatedly, because the member may turn out to need probes only later.
     const uint64_t end_ms = suspicion_end_ms(gossip, node);
-    uint64_t due_ms = MIN_OF(end_ms, gossip->now_ms + gossip->interval_ms);
+    uint64_t due_ms = MIN_OF(end_ms, gossip->now_ms + probe_limit_ms(&gossip->probe, node));
     if (has_timer(node)) {
         due_ms = MIN_OF(due_ms, node->timer.due_ms);
     } else if (is_remote(gossip, node)) { // most suspicions are refuted before this first probe
@@ -157,7 +169,7 @@ void detector_acked(struct gossip *gossip, struct members_node *node, const stru
     node->attempts = node->stream_acks = 0;
     node->is_behind = false;
     node->evidence_ms = gossip->now_ms;
-    if (ack->ping.is_large_lost || node->route.datagram_misses)
+    if ((ack->ping.is_large_lost || node->route.datagram_misses) && is_typical(gossip, node))
         gossip->members.routes.loss_ms = gossip->now_ms;
     (void)routes_answered(&gossip->members, node, ROUTES_DATAGRAM, NULL);
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
@@ -189,10 +201,10 @@ void detector_stream_acked(struct gossip *gossip, struct members_node *node, uin
     bool is_direct = node_id_is_zero(&via);
     if (!accept_indirect_ack(gossip, node, sent_ms))
         return;
-    node->stream_acks += is_direct;
+    node->stream_acks += is_direct && !monitors_is_hidden(node);
     node->is_behind = false;
     // A ping that waited for the member to come back has measured its absence, not the network.
-    if (sent_ms >= node->confirmed_ms)
+    if (sent_ms >= node->confirmed_ms && is_typical(gossip, node))
         routes_add_stream_delay(&gossip->members.routes, gossip->now_ms - sent_ms, gossip->now_ms);
     if (!is_awaited && is_direct)
         routes_stream_works(&gossip->members, node);
@@ -208,7 +220,7 @@ void detector_relayed(struct gossip *gossip, struct members_node *node, const st
         return;
     bool is_relayed = routes_kind_of(&gossip->members, node) == ROUTES_RELAY;
     bool is_prompt = gossip->now_ms - sent_ms < probe_timeout_ms(&gossip->probe, node);
-    if (!is_relayed || !is_prompt)
+    if ((!is_relayed || !is_prompt) && is_typical(gossip, node))
         gossip->members.routes.loss_ms = gossip->now_ms;
     if (is_relayed)
         roundtrip_add(&node->roundtrip, gossip->now_ms - sent_ms);
@@ -218,7 +230,8 @@ void detector_relayed(struct gossip *gossip, struct members_node *node, const st
 
 uint64_t detector_fresh_ms(const struct gossip *gossip)
 {
-    return (bootstrap_is_startup(gossip) ? DETECTOR_FRESH_STARTUP : DETECTOR_FRESH) * gossip->interval_ms;
+    return (bootstrap_is_startup(gossip) ? DETECTOR_FRESH_STARTUP : DETECTOR_FRESH) *
+           (uint64_t)GOSSIP_RETRY_MS;
 }
 
 void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
@@ -290,7 +303,7 @@ static void count_no_reply(struct gossip *gossip, struct members_node *node)
         detector_reset_timer(gossip, node);
         return;
     }
-    uint64_t half_ms = gossip->interval_ms / 2;
+    uint64_t half_ms = GOSSIP_RETRY_MS / 2;
     set_timer(gossip, node, gossip->now_ms + half_ms + random_below(&gossip->random, half_ms));
 }
 
@@ -312,7 +325,10 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
         // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
         check_all(gossip);
     if (node && members_is_live(node)) {
-        if (!node->answered)
+        // Most nodes never probe a slow member, so marking it dead only here would leave it alive for them.
+        const bool must_report = node->profile != PROFILE_LAN && node->confirmed && node->unanswered;
+        probe_hurry(&gossip->probe, gossip->now_ms);
+        if (!node->answered && !must_report)
             count_no_reply(gossip, node);
         else if (node->evidence_ms <= action->sent_ms)
             accuse(gossip, node, action);
@@ -374,9 +390,12 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
         detector_reset_timer(gossip, node);
         return;
     }
-    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms)
+    // A slow node gets few copies of a rumor, and may have lost those of the refutation.
+    const bool may_miss = gossip->members.monitors.profile != PROFILE_LAN &&
+                          end_ms - gossip->now_ms <= probe_limit_ms(&gossip->probe, node);
+    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss)
         detector_check(gossip, node, NULL);
-    set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + gossip->interval_ms));
+    set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + probe_limit_ms(&gossip->probe, node)));
 }
 
 static void node_due(struct gossip *gossip, struct members_node *node)
@@ -391,7 +410,7 @@ static void node_due(struct gossip *gossip, struct members_node *node)
         if (members_is_counted(node) && !node->unanswered)
             timers_remove(&gossip->members.timers, &node->timer);
         else // Try again later in case the probe did not start. If it did, its result resets this timer.
-            set_timer(gossip, node, gossip->now_ms + 2 * gossip->interval_ms);
+            set_timer(gossip, node, gossip->now_ms + 2 * (uint64_t)GOSSIP_RETRY_MS);
         return;
     case MEMBERS_SUSPECT:
         suspect_due(gossip, node);
@@ -406,8 +425,8 @@ static void node_due(struct gossip *gossip, struct members_node *node)
     assert(false);
 }
 
-// Occasionally probes a random dead member, so that each gets about one probe per interval from the whole
-// fleet.
+// Occasionally probes a random dead member, so that each gets about one probe per interval of its profile
+// from the whole fleet.
 static void contact_dead(struct gossip *gossip)
 {
     size_t dead = gossip->members.in_state[MEMBERS_DEAD];
@@ -419,7 +438,11 @@ static void contact_dead(struct gossip *gossip)
         if (node->state != MEMBERS_DEAD || chosen-- > 0)
             continue;
         bool is_long_dead = gossip->now_ms - node->state_ms > DETECTOR_LONG_DEAD_MS;
-        if (!is_long_dead || !random_below(&gossip->random, 10))
+        const bool is_leaf = monitors_is_leaf(&gossip->members, gossip_find(gossip, &gossip->members.self));
+        const uint64_t one_in = (is_long_dead || is_leaf ? 10 : 1) *
+                                profile_interval_ms(monitors_pace(&gossip->members, node)) /
+                                gossip->interval_ms;
+        if (one_in == 1 || !random_below(&gossip->random, one_in))
             detector_check(gossip, node, NULL);
         return;
     }
@@ -487,7 +510,7 @@ static void check_settled(struct gossip *gossip)
     // until its startup phase ends.
     if (bootstrap_left_ms(gossip))
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + bootstrap_left_ms(gossip) +
-                                                          spread_ms(gossip) + gossip->interval_ms);
+                                                          spread_ms(gossip) + GOSSIP_RETRY_MS);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
     bool is_waiting = awaits_members(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
@@ -514,7 +537,8 @@ static void recount_accusers(struct gossip *gossip)
     gossip->unconfirmed_count = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         const struct members_node *node = gossip->members.nodes[i];
-        trusted += members_is_witness(node) || (members_is_self(&gossip->members, node) && node->is_worker);
+        trusted += !monitors_is_leaf(&gossip->members, node) &&
+                   (members_is_witness(node) || (members_is_self(&gossip->members, node) && node->is_worker));
         gossip->unconfirmed_count += members_is_live(node) && !node->confirmed;
     }
     size_t needed = suspicion_accusers_needed(trusted);
@@ -531,6 +555,7 @@ void detector_tick(struct gossip *gossip)
     struct timers_entry *first;
     if (gossip->members.change_count != gossip->seen_changes) {
         gossip->seen_changes = gossip->members.change_count;
+        monitors_choose(gossip);
         recount_accusers(gossip);
         routes_recount(&gossip->members);
     }
@@ -539,10 +564,13 @@ void detector_tick(struct gossip *gossip)
     if (MIN_OF(gossip->sign_ms, renewal_ms(gossip)) <= gossip->now_ms)
         sign_alive(gossip);
     if (gossip->contact_ms <= gossip->now_ms) {
-        gossip->contact_ms = gossip->now_ms + gossip->interval_ms;
+        const bool is_starting =
+            gossip->now_ms - MAX_OF(gossip->started_ms, gossip->resumed_ms) < GOSSIP_STARTING_MS;
+        gossip->contact_ms = gossip->now_ms + (is_starting ? GOSSIP_RETRY_MS : gossip->interval_ms);
         contact_dead(gossip);
         contact_seed(gossip);
     }
+    monitors_tick(gossip);
     bootstrap_tick(gossip);
     if (!gossip->is_settled)
         check_settled(gossip);

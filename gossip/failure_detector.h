@@ -22,7 +22,7 @@ enum {
     // When all members must be probed, the probes are spread over this much time per member.
     DETECTOR_CHECK_SPREAD_MS = 20,
     DETECTOR_CHECK_SPREAD_MS_MAX = 10000,
-    DETECTOR_FRESH = 3, // maximum age, in probe intervals, of an ack that is reported to other members
+    DETECTOR_FRESH = 3, // maximum age, in seconds, of an ack that is reported to other members
     // Used instead of DETECTOR_FRESH at startup, when all nodes respond more slowly
     DETECTOR_FRESH_STARTUP = 10,
     DETECTOR_REFUTE_MS = 200, // minimum interval at which this node refutes claims that it may be dead

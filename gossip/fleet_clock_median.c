@@ -3,20 +3,36 @@
 
 #include "gossip/state.h"
 
-static bool is_voter(const struct members_node *node)
+enum { SAMPLE_INTERVALS = 5 };
+
+// Returns false if the member's clock has not been measured lately and may never be, because one of the two
+// nodes is slow and probes only a few others.
+static bool is_measured(const struct gossip *gossip, const struct members_node *node)
 {
-    return members_is_counted(node) && node->clock_trusted && !node->is_worker;
+    const enum profile pace = monitors_pace(&gossip->members, node);
+    if (pace == PROFILE_LAN)
+        return true;
+    if (node->clock.known)
+        return gossip->now_ms - node->clock.at_ms <= SAMPLE_INTERVALS * profile_interval_ms(pace);
+    return !monitors_is_hidden(node) &&
+           monitors_include(gossip_find(gossip, &gossip->members.self), &node->id);
 }
 
-static bool has_usable_clock(const struct members_node *node)
+static bool is_voter(const struct gossip *gossip, const struct members_node *node)
 {
-    return is_voter(node) && !node->clock_doubted && node->clock.known;
+    return members_is_counted(node) && node->clock_trusted && !node->is_worker && is_measured(gossip, node);
+}
+
+static bool has_usable_clock(const struct gossip *gossip, const struct members_node *node)
+{
+    return is_voter(gossip, node) && !node->clock_doubted && node->clock.known;
 }
 
 void gossip_forget_clocks(struct gossip *gossip)
 {
     for (size_t i = 0; i < gossip->members.count; i++)
         gossip->members.nodes[i]->clock = (struct clock_offset){0};
+    probe_hurry(&gossip->probe, gossip->now_ms);
 }
 
 struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, int64_t near_ms)
@@ -29,13 +45,13 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
     size_t count = 0;
     bool any_kept = false;
     for (size_t i = 0; i < members->count; i++)
-        any_kept |= has_usable_clock(members->nodes[i]) && members->nodes[i]->clock_synced;
+        any_kept |= has_usable_clock(gossip, members->nodes[i]) && members->nodes[i]->clock_synced;
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node))
             continue;
-        clock.unmeasured_count += is_voter(node) && !node->clock.known;
-        if (!has_usable_clock(node) || (any_kept && !node->clock_synced))
+        clock.unmeasured_count += is_voter(gossip, node) && !node->clock.known;
+        if (!has_usable_clock(gossip, node) || (any_kept && !node->clock_synced))
             continue;
         offsets[count++] = &node->clock;
         uint64_t unsure_ms = clock_offset_uncertainty_ms(&node->clock, gossip->now_ms);

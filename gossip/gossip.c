@@ -19,6 +19,7 @@ struct gossip *gossip_new(const struct gossip_options *options)
     gossip->pair_key = options->pair_key;
     gossip->pair_key_context = options->pair_key_context;
     members_init(&gossip->members, &options->self, gossip->now_ms);
+    gossip->members.monitors.profile = options->profile;
     probe_init(&gossip->probe, &gossip->members, &gossip->random, gossip->interval_ms, gossip->now_ms);
     gossip->round_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_ROUND_MS);
     gossip->contact_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_FIRST_CONTACT_MS);
@@ -51,6 +52,7 @@ uint64_t gossip_deadline_ms(const struct gossip *gossip)
     uint64_t deadline_ms = MIN_OF(detector_deadline_ms(gossip), probe_deadline_ms(&gossip->probe));
     deadline_ms = MIN_OF(deadline_ms, relay_deadline_ms(&gossip->relays));
     deadline_ms = MIN_OF(deadline_ms, mismatch_deadline_ms(&gossip->mismatch));
+    deadline_ms = MIN_OF(deadline_ms, monitors_deadline_ms(&gossip->members.monitors));
     if (gossip->rumors.count || gossip->flood_rounds)
         deadline_ms = MIN_OF(deadline_ms, gossip->round_ms);
     if (has_urgent(gossip))
@@ -364,7 +366,7 @@ void gossip_check(struct gossip *gossip, const struct node_id *id)
 {
     struct members_node *node = members_find(&gossip->members, id);
     if (node && members_is_trusted(node) && !members_is_self(&gossip->members, node) &&
-        gossip->now_ms - node->contact_ms >= gossip->interval_ms)
+        gossip->now_ms - node->contact_ms >= GOSSIP_RETRY_MS)
         detector_check(gossip, node, NULL);
 }
 
@@ -444,6 +446,7 @@ void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *ta
     gossip->summary.table = *table;
     gossip->mismatch.holder = (struct node_id){0};
     gossip->mismatch.changed_ms = gossip->now_ms;
+    monitors_on_table_change(gossip);
 }
 
 void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct hash *head)
@@ -457,6 +460,8 @@ int gossip_spread(struct gossip *gossip, const struct rumor_input *rumor)
     assert(rumor->class >= RUMOR_APP);
     if (gossip->rumors.group_count[RUMOR_GROUP_APP] >= RUMOR_FLOOD_COUNT)
         gossip_flood(gossip);
+    if (node_id_is_zero(&rumor->from)) // if the rumor is lost, only a comparison of digests delivers it
+        probe_hurry(&gossip->probe, gossip->now_ms);
     if (gossip->flood_rounds >= PACKET_BUILDER_FLOOD_ROUNDS - 1 && !rumor->is_vital) {
         gossip->unsent_count++;
         return 0;
@@ -584,8 +589,10 @@ bool gossip_is_shared(const struct gossip *gossip)
 
 void gossip_share(struct gossip *gossip)
 {
-    if (!gossip_is_shared(gossip))
-        mismatch_restart(&gossip->mismatch);
+    if (gossip_is_shared(gossip))
+        return;
+    mismatch_restart(&gossip->mismatch);
+    probe_hurry(&gossip->probe, gossip->now_ms);
 }
 
 bool gossip_is_awaited(const struct gossip *gossip, const struct members_node *node)

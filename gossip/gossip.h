@@ -17,7 +17,7 @@
 // declares them dead, rumors (gossip/rumor_queue.h) spread updates, and fingerprints in pings reveal missed
 // updates (gossip/digest_mismatch.h). Of Lifeguard's local health awareness, only one rule is implemented: a
 // node that was suspended or late suspects no one. Members that cannot be reached directly are probed over
-// streams or through relays (gossip/routes.h).
+// streams or through relays (gossip/routes.h). Members with a slow profile have monitors (gossip/monitors.h).
 #ifndef GOSSIP_GOSSIP_H
 #define GOSSIP_GOSSIP_H
 
@@ -28,6 +28,8 @@
 struct gossip;
 
 enum {
+    // Pace of the probes that resolve a doubt, such as those after a start. It is the same in all profiles.
+    GOSSIP_RETRY_MS = 1000,
     GOSSIP_ROUND_MS = 200, // interval between gossip rounds
     GOSSIP_FAN_OUT = 3,    // members contacted per round
     // A node's alive record changes several times during startup, and every node must verify each version.
@@ -80,9 +82,11 @@ void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, st
 // stream, or zero. Only a direct stream is evidence that the member is alive, because a relay can hold
 // messages back. Call before gossip_receive_stream().
 void gossip_stream_active(struct gossip *gossip, const struct node_id *from, const struct node_id *via);
+// Reports whether a direct stream to the member is open.
+void gossip_set_linked(struct gossip *gossip, const struct node_id *id, bool has_link);
 // Reports that a packet to this node could not be sent (no route, or rejected by the kernel).
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to);
-// Probes a member that is considered alive, unless it has answered within the last probe interval.
+// Probes a member that is considered alive, unless it has answered within GOSSIP_RETRY_MS.
 void gossip_check(struct gossip *gossip, const struct node_id *id);
 // Sets the role of a member, if it is in the list.
 void gossip_set_worker(struct gossip *gossip, const struct node_id *id, bool is_worker);

@@ -198,7 +198,15 @@ void gossip_stream_active(struct gossip *gossip, const struct node_id *from, con
         return;
     if (node_id_is_zero(via))
         node->evidence_ms = gossip->members.routes.stream_ms = gossip->now_ms;
+    node->route.has_link |= node_id_is_zero(via); // the member may not have been listed when it opened
     node->route.link_via = *via;
+}
+
+void gossip_set_linked(struct gossip *gossip, const struct node_id *id, bool has_link)
+{
+    struct members_node *node = members_find(&gossip->members, id);
+    if (node)
+        node->route.has_link = has_link;
 }
 
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet)

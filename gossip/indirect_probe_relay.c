@@ -122,8 +122,9 @@ static void send_relayed(struct gossip *gossip, const struct relay *relay, const
 // timeout, so that the requester cannot make us suspect a healthy member by asking for a short timeout.
 static uint64_t timeout_ms(const struct gossip *gossip, const struct members_node *node, uint64_t wait_ms)
 {
-    wait_ms = wait_ms ? MAX_OF(wait_ms, (uint64_t)PROBE_INDIRECT_MS_MIN) : gossip->interval_ms;
-    wait_ms = MAX_OF(MIN_OF(wait_ms, gossip->interval_ms) * 4 / 5, probe_timeout_ms(&gossip->probe, node));
+    const uint64_t limit_ms = probe_limit_ms(&gossip->probe, node);
+    wait_ms = wait_ms ? MAX_OF(wait_ms, (uint64_t)PROBE_INDIRECT_MS_MIN) : limit_ms;
+    wait_ms = MAX_OF(MIN_OF(wait_ms, limit_ms) * 4 / 5, probe_timeout_ms(&gossip->probe, node));
     bool is_stream = routes_kind_of(&gossip->members, node) == ROUTES_STREAM;
     return wait_ms + (is_stream ? routes_stream_delay_ms(&gossip->members.routes, gossip->now_ms) : 0);
 }
@@ -213,8 +214,12 @@ static struct bytes find_accusation(struct gossip *gossip, const struct members_
 // reply (NACK) was sent, or false if it must wait until our suspicion of the target is signed.
 static bool relay_nack(struct gossip *gossip, struct relay *relay)
 {
-    const struct members_node *node = members_find(&gossip->members, &relay->target);
+    struct members_node *node = members_find(&gossip->members, &relay->target);
     struct bytes suspicion = node ? find_accusation(gossip, node) : (struct bytes){0};
+    // Only its monitors probe a slow member, and they cannot accuse it if they have restarted since it
+    // failed.
+    if (node && node->profile != PROFILE_LAN && members_is_trusted(node) && !relay->is_search)
+        detector_check(gossip, node, NULL);
     // A member that we reach only through a relay was not expected to answer this ping.
     bool is_witness = node && node->answered && members_is_live(node) &&
                       routes_kind_of(&gossip->members, node) != ROUTES_RELAY;

@@ -176,7 +176,7 @@ static uint64_t node_digest(const struct members_node *node)
     hasher_start(&hasher, "katydid-member-1");
     hasher_add(&hasher, node->id.b, sizeof node->id.b);
     hasher_add_u64(&hasher, node->generation);
-    hasher_add_u64(&hasher, node->stall);
+    hasher_add_u64(&hasher, (uint64_t)monitors_is_hidden(node) << 8 | node->stall);
     hasher_add_u64(&hasher, (uint64_t)node->clock_error_ms << 2 | (uint64_t)node->accepts_work << 1 |
                                 (uint64_t)node->clock_trusted);
     hasher_add_u64(&hasher, node->zones.knows_none);
@@ -222,11 +222,6 @@ struct packet_fingerprint members_fingerprint(const struct members *members)
     struct packet_fingerprint fingerprint;
     bytes_store(members->digest, fingerprint.b, sizeof fingerprint.b);
     return fingerprint;
-}
-
-uint64_t members_interval_ms(const struct members_node *node)
-{
-    return profile_interval_ms(node->profile);
 }
 
 bool members_next_address(const struct members_node *node, struct address *ret_address)

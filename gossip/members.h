@@ -22,6 +22,7 @@
 #define GOSSIP_MEMBERS_H
 
 #include "gossip/clock_offset.h"
+#include "gossip/monitors.h"
 #include "gossip/roundtrip_estimate.h"
 #include "gossip/routes.h"
 #include "gossip/suspicion_timeout.h"
@@ -90,6 +91,7 @@ struct members_node {
     bool is_mtu_test;       // the next ping is padded to test the path MTU
     unsigned stream_acks;   // consecutive acks that arrived over a stream instead of UDP; for display only
     struct routes_member route;
+    struct monitors_member monitors;
     // Time of the last traffic that shows that the member both hears and sends: an ack, or data on a stream.
     // Other datagrams do not show this, since a node that receives nothing keeps sending them.
     uint64_t evidence_ms;
@@ -124,6 +126,7 @@ struct members {
     uint64_t digest;
     struct timers timers;
     struct routes routes;
+    struct monitors monitors;
 };
 
 // Initializes the member list with this node as its only member, known to be alive.
@@ -175,8 +178,6 @@ bool members_next_change(struct members *members, struct node_id *ret_id);
 // refute a suspicion, so that missing such a refutation does not cause a sync.
 struct packet_fingerprint members_fingerprint(const struct members *members);
 
-// Returns the member's advertised probe interval.
-uint64_t members_interval_ms(const struct members_node *node);
 // Picks the address to send to: the one that last answered, else each known address in turn. Returns false if
 // there is none.
 bool members_address(const struct members_node *node, struct address *ret_address);

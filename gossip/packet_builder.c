@@ -124,6 +124,7 @@ static size_t draft_add_rumors(struct draft *draft, bool is_continued)
     struct rumor_plan plan = {
         .to = draft->to.node,
         .space_bytes = draft_space(draft),
+        .is_own_only = monitors_is_leaf(&gossip->members, gossip_find(gossip, &gossip->members.self)),
         .is_continued = is_continued,
         .sends_needed = rumor_sends_needed(members_live_count(&gossip->members)),
     };
@@ -177,7 +178,10 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     struct draft draft = {.gossip = gossip,
                           .to = *target,
                           .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
-    draft.packet.is_full = !node || !node->answered || node->is_behind;
+    const bool is_stranger = !node || !node->answered || node->is_behind;
+    // A slow member gets the digests in full, so that it need not wait for its own next probe to compare
+    // them.
+    draft.packet.is_full = is_stranger || node->profile != PROFILE_LAN;
     draft.packet.digest = packet_summary_digest(&summary);
     bool is_mtu_probe = needs_mtu_probe(&draft, node);
     if (is_mtu_probe)
@@ -187,7 +191,7 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     if (target->challenge.size)
         draft_add(&draft, PACKET_CHALLENGE, target->challenge);
     // Include our alive record, because the peer may not know this node or its address.
-    if (draft.packet.is_full && self->record.size)
+    if (is_stranger && self->record.size)
         draft_add_alive(&draft, &self->id, buffer_view(&self->record));
     if (node)
         draft_piggyback(&draft, node);
@@ -323,7 +327,7 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
     size_t seen = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (!accepts_rumors(&gossip->members, node))
+        if (!accepts_rumors(&gossip->members, node) || monitors_is_leaf(&gossip->members, node))
             continue;
         uint64_t place = random_slot(&gossip->random, seen++, GOSSIP_FAN_OUT);
         if (place < GOSSIP_FAN_OUT)
@@ -374,7 +378,8 @@ static void forward_all(struct gossip *gossip)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if ((node->route.is_relay || node->route.is_dependent) && accepts_rumors(&gossip->members, node))
+        if ((node->route.is_relay || node->route.is_dependent || node->monitors.turn_ms) &&
+            accepts_rumors(&gossip->members, node))
             forward_rumors(gossip, node);
     }
 }

@@ -92,17 +92,18 @@ void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, c
         pending_drop(probe, pending);
 }
 
-// Returns the time allowed for a whole probe (direct and indirect pings). This is the longer of our probe
-// interval and the member's, since a member that sleeps between probes answers late.
-static uint64_t interval_ms(const struct probe *probe, const struct members_node *node)
+uint64_t probe_limit_ms(const struct probe *probe, const struct members_node *node)
 {
-    return MAX_OF(probe->interval_ms, members_interval_ms(node));
+    return profile_timeout_ms(monitors_pace(probe->members, node));
 }
 
 uint64_t probe_timeout_ms(const struct probe *probe, const struct members_node *node)
 {
-    uint64_t half_ms = interval_ms(probe, node) / 2;
-    return roundtrip_timeout_ms(&node->roundtrip, MIN_OF((uint64_t)PROBE_TIMEOUT_MS_MIN, half_ms), half_ms);
+    const uint64_t limit_ms = probe_limit_ms(probe, node);
+    // Earlier round trips say little about a modem that has gone to sleep since.
+    const uint64_t least_ms =
+        monitors_pace(probe->members, node) == PROFILE_LAN ? PROBE_TIMEOUT_MS_MIN : limit_ms / 3;
+    return roundtrip_timeout_ms(&node->roundtrip, least_ms, limit_ms / 2);
 }
 
 void probe_lag(struct probe *probe, uint64_t lag_ms, uint64_t now_ms)
@@ -124,14 +125,14 @@ static uint64_t stream_ms(const struct probe *probe, const struct members_node *
 static uint64_t direct_ms(const struct probe *probe, const struct members_node *node, enum probe_kind kind,
                           uint64_t now_ms)
 {
-    uint64_t wait_ms = kind == PROBE_CONTACT ? interval_ms(probe, node) : probe_timeout_ms(probe, node);
+    uint64_t wait_ms = kind == PROBE_CONTACT ? probe_limit_ms(probe, node) : probe_timeout_ms(probe, node);
     return wait_ms + stream_ms(probe, node, now_ms) / 4 + PROBE_LAG_FACTOR * probe->lag_ms;
 }
 
 static uint64_t indirect_ms(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
 {
     uint64_t wait_ms = MAX_OF(3 * probe_timeout_ms(probe, node), (uint64_t)PROBE_INDIRECT_MS_MIN);
-    wait_ms = MIN_OF(wait_ms, interval_ms(probe, node) / 2);
+    wait_ms = MIN_OF(wait_ms, probe_limit_ms(probe, node) / 2);
     if (probe->members->routes.has_relay && routes_is_lossy(&probe->members->routes, now_ms))
         wait_ms *= PROBE_LOSSY_FACTOR;
     return wait_ms + stream_ms(probe, node, now_ms) + PROBE_LAG_FACTOR * probe->lag_ms;
@@ -171,12 +172,16 @@ static void use_route(struct probe *probe, struct probe_pending *pending, const 
 {
     enum routes_kind route = routes_kind_of(probe->members, node);
     bool is_unknown = !node->answered && !node->reached.ip_size && probe->members->routes.has_relay;
-    struct node_id helper;
+    struct node_id helpers[PROBE_HELPER_COUNT];
     if (route == ROUTES_STREAM)
         ping_over_stream(probe, pending, now_ms);
-    if ((route == ROUTES_RELAY || is_unknown) &&
-        routes_choose_helpers(probe->members, node, probe->random, &helper, 1))
-        probe_add_helper(probe, &node->id, &helper, now_ms);
+    if (route != ROUTES_RELAY && !is_unknown)
+        return;
+    // Faster members are asked before a relay that is a leaf, so that one of them takes its place.
+    const struct members_node *relay = routes_find_relay(probe->members, node);
+    const size_t wanted = relay && monitors_is_leaf(probe->members, relay) ? PROBE_HELPER_COUNT : 1;
+    for (size_t i = routes_choose_helpers(probe->members, node, probe->random, helpers, wanted); i-- > 0;)
+        probe_add_helper(probe, &node->id, &helpers[i], now_ms);
 }
 
 // Returns true if a probe of `target` is pending. An unanswered ping to a dead member (PROBE_CONTACT) is
@@ -278,7 +283,7 @@ static void start_indirect(struct probe *probe, struct probe_pending *pending, u
     ping_over_stream(probe, pending, now_ms);
     pending->search_ms = node->state == MEMBERS_ALIVE ? now_ms + wait_ms / 2 : 0;
     if (routes_find_relay(probe->members, node))
-        pending->repeat_ms = now_ms + PROBE_TIMEOUT_MS_MIN;
+        pending->repeat_ms = now_ms + probe_limit_ms(probe, node) / 10;
 }
 
 // Asks the target's relay again. It may be the only helper, and each try fails if one of four datagrams is
@@ -291,7 +296,7 @@ static void repeat_request(struct probe *probe, struct probe_pending *pending, u
     if (!relay || routes_needs_stream(probe->members, node))
         return;
     ask_helper(probe, pending, &relay->id, 0);
-    pending->repeat_ms = now_ms + PROBE_TIMEOUT_MS_MIN;
+    pending->repeat_ms = now_ms + probe_limit_ms(probe, node) / 10;
 }
 
 // Asks the members that are not helpers yet to ping the target, starting at a random one. They reply only if
@@ -300,7 +305,7 @@ static void search_relay(struct probe *probe, struct probe_pending *pending, uin
 {
     const struct members *members = probe->members;
     const struct members_node *target = members_find(members, &pending->target);
-    uint64_t cost_ms = PROBE_SEARCH_INTERVALS * probe->interval_ms;
+    uint64_t cost_ms = PROBE_SEARCH_MS;
     size_t first = (size_t)random_below(probe->random, members->count), asked = 0;
     pending->search_ms = 0;
     if (!target || probe->searched_ms > now_ms + (PROBE_SEARCH_BURST - 1) * cost_ms)
@@ -384,6 +389,22 @@ static void begin_round(struct probe *probe)
         swap_order(probe, left - 1, (size_t)random_below(probe->random, left));
 }
 
+// Returns true if the round includes the member. Between lan nodes it always does. A slow node probes the lan
+// members that are cheap to reach. A node that would otherwise send no probes, and so never notice that it is
+// cut off, probes its slow monitors.
+static bool is_in_round(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
+{
+    const struct members *members = probe->members;
+    if (monitors_pace(members, node) == PROFILE_LAN)
+        return true;
+    const bool is_monitor = monitors_include(members_find(members, &members->self), &node->id);
+    if (node->profile == PROFILE_LAN)
+        return is_monitor || ((node->answered || probe->hurry_count) && !node->is_outbound_only &&
+                              routes_kind_of(members, node) == ROUTES_DATAGRAM);
+    return is_monitor &&
+           (probe->hurry_count || (!members->monitors.monitored_count && now_ms >= probe->slow_ms));
+}
+
 static void probe_one(struct probe *probe, struct probe_time time)
 {
     for (bool began = false;;) {
@@ -398,7 +419,9 @@ static void probe_one(struct probe *probe, struct probe_time time)
         // Members that have not been heard from yet are skipped here, because the failure detector probes
         // them on a separate schedule (gossip/failure_detector.h).
         if (node && members_is_counted(node) && !members_is_self(probe->members, node) &&
-            !probe_is_pending(probe, &node->id)) {
+            !probe_is_pending(probe, &node->id) && is_in_round(probe, node, time.now_ms)) {
+            if (node->profile > probe->members->monitors.profile)
+                probe->slow_ms = time.now_ms + profile_interval_ms(node->profile);
             probe_start(probe, node, PROBE_ROUND, time, NULL);
             return;
         }
@@ -411,10 +434,18 @@ void probe_tick(struct probe *probe, struct probe_time time)
     if (probe->next_ms > time.now_ms)
         return;
     probe_one(probe, time);
-    probe->next_ms += probe->interval_ms;
+    probe->hurry_count -= probe->hurry_count > 0;
+    const uint64_t interval_ms = probe->hurry_count ? profile_interval_ms(PROFILE_LAN) : probe->interval_ms;
+    probe->next_ms += interval_ms;
     // If this process was suspended, do not make up the probes that it missed.
     if (probe->next_ms <= time.now_ms)
-        probe->next_ms = time.now_ms + probe->interval_ms;
+        probe->next_ms = time.now_ms + interval_ms;
+}
+
+void probe_hurry(struct probe *probe, uint64_t now_ms)
+{
+    probe->hurry_count = PROBE_HURRY_COUNT;
+    probe->next_ms = MIN_OF(probe->next_ms, now_ms + profile_interval_ms(PROFILE_LAN));
 }
 
 uint64_t probe_deadline_ms(const struct probe *probe)
@@ -448,7 +479,7 @@ void probe_cancel_all(struct probe *probe, uint64_t now_ms)
         pending_drop(probe, &probe->pending[probe->pending_count - 1]);
     memset(probe->late, 0, sizeof probe->late);
     actions_clear(probe);
-    probe->next_ms = MAX_OF(probe->next_ms, now_ms + probe->interval_ms / 4);
+    probe->next_ms = MAX_OF(probe->next_ms, now_ms + profile_interval_ms(PROFILE_LAN) / 4);
 }
 
 void probe_send_failed(struct probe *probe, const struct node_id *target, uint64_t now_ms)

@@ -25,8 +25,9 @@
 
 enum {
     PROBE_HELPER_COUNT = 3,
+    PROBE_HURRY_COUNT = 4,        // see probe_hurry()
     PROBE_SEARCH_COUNT_MAX = 128, // members asked in one search for a relay
-    PROBE_SEARCH_INTERVALS = 5,   // one search is allowed per this many probe intervals,
+    PROBE_SEARCH_MS = 5000,       // one search is allowed per this much time,
     PROBE_SEARCH_BURST = 4,       // and this many may be saved up
     PROBE_LOSSY_FACTOR = 3,     // while packets are being lost, a relay is asked for this many times as long
     PROBE_TIMEOUT_MS_MIN = 100, // lower bound of the direct ping timeout
@@ -99,6 +100,8 @@ struct probe {
     uint32_t sequence;
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
+    unsigned hurry_count;          // remaining probes at the pace of the lan profile
+    uint64_t slow_ms;              // earliest time of the next round-robin probe of a slow member
     uint64_t searched_ms;          // the searches so far have used up the allowance until this time
     struct node_id *order;         // owned; shuffled probe order of the current round
     size_t order_count;
@@ -127,6 +130,11 @@ struct probe_time {
 // Starts the next round-robin probe if it is due, and handles timeouts.
 void probe_tick(struct probe *probe, struct probe_time time);
 uint64_t probe_deadline_ms(const struct probe *probe);
+// Makes the next PROBE_HURRY_COUNT round-robin probes a second apart, whatever the profiles. Call when this
+// node needs replies soon: its peers' clocks and digests, or proof that it is not cut off.
+void probe_hurry(struct probe *probe, uint64_t now_ms);
+// Returns the time allowed for a whole probe of this member, with direct and indirect pings.
+uint64_t probe_limit_ms(const struct probe *probe, const struct members_node *node);
 // Returns the timeout of a direct ping to this member.
 uint64_t probe_timeout_ms(const struct probe *probe, const struct members_node *node);
 // Probes a member now, at address `at`, or at its best known address if `at` is NULL. Does nothing if a probe

@@ -3,9 +3,19 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 
+static bool can_relay(const struct members *members, const struct members_node *relay)
+{
+    return relay && members_is_live(relay) && !members_is_self(members, relay) &&
+           routes_kind_of(members, relay) != ROUTES_RELAY;
+}
+
 enum routes_kind routes_kind_of(const struct members *members, const struct members_node *node)
 {
-    bool is_blocked = members->routes.stream_ms > members->routes.datagram_ms + ROUTES_NO_DATAGRAM_MS;
+    const enum profile pace = MAX_OF(members->monitors.profile, members->monitors.fastest_other);
+    const uint64_t quiet_ms = ROUTES_NO_DATAGRAM_MS * profile_interval_ms(pace) / 1000;
+    bool is_blocked = members->routes.stream_ms > members->routes.datagram_ms + quiet_ms;
+    if (monitors_is_hidden(node))
+        return node->route.has_link ? ROUTES_STREAM : ROUTES_RELAY;
     if (node->route.stream_misses == ROUTES_MISS_COUNT)
         return ROUTES_RELAY;
     return is_blocked || node->route.datagram_misses == ROUTES_MISS_COUNT ? ROUTES_STREAM : ROUTES_DATAGRAM;
@@ -14,10 +24,14 @@ enum routes_kind routes_kind_of(const struct members *members, const struct memb
 const struct members_node *routes_find_relay(const struct members *members, const struct members_node *node)
 {
     const struct node_id *const candidates[] = {&node->route.relay, &members->routes.last_relay};
+    for (size_t i = 0; monitors_is_hidden(node) && i < node->monitors.count; i++) {
+        const struct members_node *monitor = members_find(members, &node->monitors.ids[i]);
+        if (can_relay(members, monitor) && monitor->state == MEMBERS_ALIVE)
+            return monitor;
+    }
     for (size_t i = 0; i < COUNT_OF(candidates); i++) {
         const struct members_node *relay = members_find(members, candidates[i]);
-        if (relay && relay != node && members_is_live(relay) && !members_is_self(members, relay) &&
-            routes_kind_of(members, relay) != ROUTES_RELAY)
+        if (relay != node && can_relay(members, relay))
             return relay;
     }
     return NULL;
@@ -52,7 +66,7 @@ static void add_helpers(struct choice *choice, size_t slots, bool relays_only)
     for (size_t i = 0; slots && i < choice->members->count; i++) {
         const struct members_node *node = choice->members->nodes[i];
         bool is_verified = node->reached.ip_size || routes_kind_of(choice->members, node) == ROUTES_STREAM;
-        if (!(relays_only ? node->route.is_relay : is_verified) ||
+        if (!(relays_only ? node->route.is_relay : is_verified && !monitors_is_leaf(choice->members, node)) ||
             !routes_can_help(choice->members, node, choice->target) ||
             node_id_is_among(&node->id, choice->helpers, choice->count))
             continue;
@@ -83,7 +97,8 @@ void routes_recount(struct members *members)
         members->nodes[i]->route.is_relay = false;
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
-        bool is_relayed = node->state != MEMBERS_LEFT && routes_kind_of(members, node) == ROUTES_RELAY;
+        bool is_relayed = node->state != MEMBERS_LEFT && !monitors_is_hidden(node) &&
+                          routes_kind_of(members, node) == ROUTES_RELAY;
         struct members_node *relay = is_relayed ? members_find(members, &node->route.relay) : NULL;
         if (relay)
             relay->route.is_relay = members->routes.has_relay = true;
@@ -99,6 +114,8 @@ bool routes_answered(struct members *members, struct members_node *node, enum ro
                      const struct node_id *relay)
 {
     struct routes_member *route = &node->route;
+    if (monitors_is_hidden(node))
+        return false;
     bool was_relayed = routes_kind_of(members, node) == ROUTES_RELAY;
     bool keeps_relay = kind == ROUTES_RELAY && node_id_equal(&route->relay, relay);
     route->datagram_misses = count_miss(route->datagram_misses, kind != ROUTES_DATAGRAM);

@@ -10,6 +10,9 @@
 // that member. Relays and dependents forward every rumor to each other (gossip/packet_builder.h), because
 // random gossip would rarely cross the few links that join the fleet.
 //
+// The route to a hidden member (gossip/monitors.h) need not be learned: it is a stream if one is open, and
+// otherwise leads through a monitor.
+//
 // TCP repairs loss by retransmitting after 0.2, 0.6, 1.4, 3 and 6.2 s, so timeouts for members that are
 // reached over streams follow the slowest recent ack instead of the mean round-trip time.
 #ifndef GOSSIP_ROUTES_H
@@ -24,6 +27,7 @@ struct random;
 enum {
     ROUTES_MISS_COUNT = 3,
     // UDP is taken to be blocked at this node if streams deliver data this long after the last datagram.
+    // The time is scaled up if probes are more than a second apart.
     ROUTES_NO_DATAGRAM_MS = 2000,
     ROUTES_LOSS_MS = 30000,     // how long the network counts as lossy after a lost packet
     ROUTES_RETRANSMIT_MS = 200, // an ack over a stream that takes this long was probably retransmitted
@@ -41,6 +45,7 @@ struct routes_member {
     uint8_t stream_misses;   // consecutive probes that were answered only through a relay
     struct node_id relay;    // the member that last relayed an ack from this one, or zero
     struct node_id link_via; // the relay of the stream that last delivered data, or zero if it was direct
+    bool has_link;           // a direct stream to the member is open
     bool is_relay;           // this node reaches some other member only through this one
     bool is_dependent;       // the member says that it reaches some other member only through this node
     uint64_t rumor_serial;   // serial number of the newest rumor that was forwarded to the member

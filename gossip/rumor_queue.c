@@ -260,7 +260,8 @@ static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve
         struct rumor *older = NULL;
         for (struct rumor *rumor = pick->rumors->lists[group][sends].newest; rumor; rumor = older) {
             older = rumor->older;
-            if (rumor->pick == pick->rumors->picks || !rumor_is_for(rumor, &pick->plan->to))
+            if (rumor->pick == pick->rumors->picks || !rumor_is_for(rumor, &pick->plan->to) ||
+                (pick->plan->is_own_only && !node_id_is_zero(&rumor->source)))
                 continue;
             if (rumor_wire_size(rumor) + reserve_bytes <= pick->left_bytes)
                 pick_one(pick, rumor);

@@ -105,6 +105,7 @@ struct rumor_plan {
     struct node_id to;  // the recipient; its own alive record and rumors that came from it are skipped
     size_t space_bytes; // space available for items, including their overhead
     unsigned sends_needed;
+    bool is_own_only;  // skip the rumors that came from other nodes
     bool is_continued; // this is a further packet to the same recipient, so skip rumors already selected
 };
 
