@@ -106,6 +106,8 @@ bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct a
 bool fleet_is_outbound_only(const struct fleet *fleet, const struct node_id *id);
 // Returns the profile that the node last announced, or PROFILE_LAN if it has announced none.
 enum profile fleet_profile(const struct fleet *fleet, const struct node_id *id);
+// Returns the slower of the node's profile and this node's.
+enum profile fleet_pace(const struct fleet *fleet, const struct node_id *id);
 // Returns the time since the node was last heard from or, if it is not alive, since it probably failed.
 uint64_t fleet_silent_ms(const struct fleet *fleet, const struct node_id *id);
 // Returns the error of the node's clock, as the node itself reports it

@@ -73,6 +73,11 @@ enum profile fleet_profile(const struct fleet *fleet, const struct node_id *id)
     return member ? member->profile : PROFILE_LAN;
 }
 
+enum profile fleet_pace(const struct fleet *fleet, const struct node_id *id)
+{
+    return MAX_OF(fleet->self->profile, fleet_profile(fleet, id));
+}
+
 bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id)
 {
     if (node_id_equal(id, &fleet->self->id))

@@ -144,7 +144,10 @@ static void introduce(struct net *net, struct peer_state *peer, const struct add
 static void maybe_introduce(struct net *net, struct peer_state *peer, const struct address *to)
 {
     struct peers *peers = &net->peers;
-    bool is_early = peer->introduced_ms && net->self->now_ms - peer->introduced_ms < PEERS_INTRODUCE_MS;
+    // A slow node that is known to its fleet pays for fewer connection attempts to an offline peer.
+    const uint64_t scale = peers->is_introduced ? profile_interval_ms(net->self->profile) / 1000 : 1;
+    bool is_early =
+        peer->introduced_ms && net->self->now_ms - peer->introduced_ms < scale * PEERS_INTRODUCE_MS;
     bool is_needless = peers->is_introduced && fleet_is_counted(net->fleet, &peer->datagram.id);
     if (is_needless || is_early || net->self->now_ms < peers->introduce_ms)
         return;

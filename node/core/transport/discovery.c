@@ -178,8 +178,8 @@ void discovery_tick(struct net *net)
     bool is_complete = !has_missing_peer(net);
     if (!is_complete && !random_below(&net->self->random, live_count))
         broadcast(net, false);
-    discovery->due_ms = net->self->now_ms + (!is_complete && has_recent_loss(net) ? DISCOVERY_LATE_WAIT_MS
-                                                                                  : DISCOVERY_WAIT_MS_MAX);
+    const bool is_urgent = !is_complete && net->self->profile == PROFILE_LAN && has_recent_loss(net);
+    discovery->due_ms = net->self->now_ms + (is_urgent ? DISCOVERY_LATE_WAIT_MS : DISCOVERY_WAIT_MS_MAX);
 }
 
 bool discovery_has_failed(const struct net *net)

@@ -73,6 +73,7 @@ void link_monitor_on_sent(struct net *net, struct link *link, enum message_type 
 
 void link_monitor_on_received(struct net *net, struct link *link)
 {
+    keepalive_on_received(net, link);
     link->received_ms = net->self->now_ms;
     link->ping_due_ms = 0;
     if (!link->is_stalled)
@@ -114,8 +115,22 @@ void link_monitor_on_pong(struct net *net, struct link *link)
 // Returns when a link with an unanswered ping counts as stalled. The ping may be waiting behind a backlog.
 static uint64_t stall_ms(const struct net *net, const struct link *link)
 {
+    const uint64_t wait_ms =
+        MAX_OF(profile_timeout_ms(fleet_pace(net->fleet, &link->node)) / 2, (uint64_t)LINK_MONITOR_STALL_MS);
     return MAX_OF(link->ping_ms, link->received_ms) +
-           (links_is_full(net, link) ? LINK_MONITOR_SILENT_MS : LINK_MONITOR_STALL_MS);
+           (links_is_full(net, link) ? LINK_MONITOR_SILENT_MS : wait_ms);
+}
+
+// Pings a kept link that has been silent for its keepalive interval, or sets the timer for that.
+static void keep_alive(struct net *net, struct link *link)
+{
+    if (!link->is_kept)
+        return;
+    const uint64_t due_ms = link->received_ms + keepalive_interval_ms(net, link);
+    if (net->self->now_ms >= due_ms)
+        ping(net, link);
+    else
+        paths_wake(net, due_ms);
 }
 
 static void advance_link(struct net *net, struct link *link)
@@ -125,6 +140,7 @@ static void advance_link(struct net *net, struct link *link)
         links_close(net, link); // data may have been lost with the link to the relay
         return;
     }
+    keep_alive(net, link);
     if (link->ping_due_ms && now_ms >= link->ping_due_ms)
         ping(net, link);
     if (link->ping_due_ms)
@@ -135,6 +151,7 @@ static void advance_link(struct net *net, struct link *link)
         paths_wake(net, stall_ms(net, link));
         return;
     }
+    keepalive_on_lost(net, link);
     link->is_stalled = true;
     paths_search(net, &link->node, false);
 }
@@ -151,10 +168,11 @@ static bool has_expired(const struct net *net, const struct link *link)
     const uint64_t now_ms = net->self->now_ms;
     if (!link->is_open)
         return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
+    const bool is_slow = fleet_pace(net->fleet, &link->node) != PROFILE_LAN;
     if (!links_is_relayed(link))
-        return now_ms - link->used_ms > LINKS_IDLE_MS;
+        return now_ms - link->used_ms > (is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS);
     // The limit on a ping's age stops a malicious relay from holding a link by passing on a byte at a time.
-    return now_ms - link->used_ms > LINK_MONITOR_KEEP_MS ||
+    return now_ms - link->used_ms > (is_slow ? LINKS_IDLE_MS : LINK_MONITOR_KEEP_MS) ||
            (link->ping_ms && now_ms - link->ping_ms > LINKS_IDLE_MS) ||
            (link->is_stalled && now_ms > stall_ms(net, link) + LINK_MONITOR_SILENT_MS);
 }
@@ -166,13 +184,14 @@ static void mark_kept(struct net *net)
         struct link *link = net->links.items[i];
         link->is_kept = net->fleet->is_outbound_only && link->is_open && !links_is_relayed(link) &&
                         net->self->now_ms - link->message_ms < LINK_MONITOR_KEEP_MS &&
-                        link == links_find_working(net, &link->node, true);
+                        link == links_find_working(net, &link->node, true) &&
+                        fleet_pace(net->fleet, &link->node) == PROFILE_LAN;
     }
     for (size_t i = 0; i < net->links.count; i++) {
         const struct link *link = net->links.items[i];
         struct link *carrier =
             links_is_relayed(link) && link->is_open ? links_find_working(net, &link->via, true) : NULL;
-        if (carrier)
+        if (carrier && fleet_pace(net->fleet, &link->node) == PROFILE_LAN)
             carrier->is_kept = true;
     }
 }
@@ -185,7 +204,7 @@ void link_monitor_tick(struct net *net)
         struct link *link = net->links.items[i];
         if (has_expired(net, link))
             links_close(net, link);
-        else if (link->is_kept && net->self->now_ms - link->received_ms >= LINK_MONITOR_KEEPALIVE_MS)
-            ping(net, link);
+        else
+            keep_alive(net, link);
     }
 }

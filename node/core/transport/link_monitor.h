@@ -9,7 +9,8 @@
 // control, and to hand over to a direct link without reordering messages.
 //
 // Direct links between nodes that can dial each other get no keepalives and close when idle. Keepalives are
-// sent on links that carry relayed links, and by an outbound-only node (reachability.h).
+// sent on links that carry relayed links, and by an outbound-only node (reachability.h). If either end is
+// slow, only the links to home relays get keepalives (keepalive.h).
 #ifndef NODE_CORE_TRANSPORT_LINK_MONITOR_H
 #define NODE_CORE_TRANSPORT_LINK_MONITOR_H
 
@@ -25,7 +26,6 @@ enum {
     LINK_MONITOR_STALL_MS = 1000, // time without a pong after which the link is stalled
     // The same for a link with a backlog, and the time after which a stalled relayed link is closed
     LINK_MONITOR_SILENT_MS = 10000,
-    LINK_MONITOR_KEEPALIVE_MS = 15000, // half of the shortest common NAT timeout
     LINK_MONITOR_KEEP_MS = 600 * 1000, // how long an unused link stays open if it was hard to establish
 };
 
@@ -37,7 +37,8 @@ void link_monitor_on_ping(struct net *net, struct link *link);
 void link_monitor_on_pong(struct net *net, struct link *link);
 // Sends the pings that are due, marks stalled links and closes dead relayed links. Called by paths_advance().
 void link_monitor_advance(struct net *net);
-// Sends keepalives, and closes idle links and unfinished handshakes. Call once per second.
+// Chooses the links that get keepalives, and closes idle links and unfinished handshakes. Call once per
+// second.
 void link_monitor_tick(struct net *net);
 
 #endif

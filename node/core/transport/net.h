@@ -8,6 +8,7 @@
 #include "node/core/join/join_sessions.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
+#include "node/core/transport/keepalive.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
 #include "node/core/transport/reachability.h"
@@ -20,6 +21,7 @@ struct net {
     struct links links;
     struct paths paths;
     struct reachability reachability;
+    struct keepalive keepalive;
     struct sync sync;
     struct discovery discovery;
     struct join_server joins;

@@ -134,12 +134,16 @@ static void run_round(struct net *net, struct path *path)
 {
     const unsigned round = path->round++;
     path->tried_ms = net->self->now_ms;
-    path->round_ms = net->self->now_ms + (round < ROUND_RELAY ? PATHS_STAGGER_MS : PATHS_ROUND_MS);
+    const bool is_slow = fleet_pace(net->fleet, &path->node) != PROFILE_LAN;
+    const uint64_t stagger_ms = is_slow ? PATHS_SLOW_STAGGER_MS : PATHS_STAGGER_MS;
+    path->round_ms = net->self->now_ms + (round < ROUND_RELAY ? stagger_ms : PATHS_ROUND_MS);
     const struct node_id relay = paths_known_relay(net, &path->node);
     if (round == ROUND_DIAL && !node_id_is_zero(&relay) && may_use_relay(path))
         (void)relay_open(net, &path->node, &relay);
     if (is_dial_only(net, &path->node))
         return;
+    if (is_slow && round == ROUND_RELAY) // the node may have failed, and its next probe is far off
+        gossip_check(net->fleet->gossip, &path->node);
     if (!is_recent(net, path->dialed_ms, PATHS_STAGGER_MS))
         dial(net, path);
     const struct link *dialing = find_dial(net, &path->node);
@@ -261,6 +265,7 @@ static void on_direct_open(struct net *net, struct path *path, const struct link
     else if (is_dial_stuck && (path->count ? path->round > ROUND_DIAL_BACK : !node_id_is_zero(&path->via)))
         path->dialed_back_ms = net->self->now_ms;
     bool is_requested = is_recent(net, path->requested_ms, PATHS_QUEUE_MS) || !node_id_is_zero(&path->via);
+    gossip_set_linked(net->fleet->gossip, &path->node, true);
     reachability_on_open(net, link, is_requested);
     path->via = (struct node_id){0};
     path->redial_ms = path->redial_delay_ms = 0;
@@ -302,8 +307,11 @@ void paths_on_open(struct net *net, struct link *link)
 void paths_on_closed(struct net *net, const struct link *link)
 {
     struct path *path = paths_find(net, &link->node);
-    if (!links_is_relayed(link) && link->is_open)
+    if (!links_is_relayed(link) && link->is_open) {
         paths_wake(net, net->self->now_ms); // links that were relayed over this one must be closed
+        keepalive_on_lost(net, link);
+        gossip_set_linked(net->fleet->gossip, &link->node, links_find_open(net, &link->node, true) != NULL);
+    }
     struct node_id hint;
     if (path && links_is_relayed(link) && !links_is_open(net, &link->node) &&
         gossip_relay_hint(net->fleet->gossip, &link->node, &hint))
@@ -381,6 +389,9 @@ static struct node_id expected_relay(const struct net *net, const struct node_id
 {
     if (node_id_equal(node, &net->self->id) || links_find_working(net, node, true))
         return (struct node_id){0};
+    const struct members_node *member = gossip_find(net->fleet->gossip, node);
+    if (member && monitors_is_hidden(member) && !net->fleet->is_outbound_only && !links_is_open(net, node))
+        return (struct node_id){0}; // its monitor only passes on the request to dial back
     const struct node_id known = paths_known_relay(net, node);
     if (!node_id_is_zero(&known) || !net->fleet->is_outbound_only ||
         !fleet_is_outbound_only(net->fleet, node))
@@ -395,6 +406,7 @@ void paths_show(const struct net *net, struct control_member *member)
     const struct path *path = paths_find(net, &member->node);
     const struct node_id relay = expected_relay(net, &member->node);
     member->via = "";
+    member->idle_bytes_per_day = member->self ? keepalive_idle_bytes_per_day(net) : 0;
     if (member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT) {
         const bool is_hidden =
             member->state == CONTROL_DEAD && fleet_is_outbound_only(net->fleet, &member->node);

@@ -27,9 +27,10 @@ struct link;
 struct net;
 
 enum {
-    PATHS_STAGGER_MS = 250, // delay between the starts of two ways
-    PATHS_ROUND_MS = 1000,  // interval between the later rounds of a search
-    PATHS_QUEUE_MS = 5000,  // a message that finds no link for this long is dropped; its sender retries
+    PATHS_STAGGER_MS = 250,      // delay between the starts of two ways
+    PATHS_SLOW_STAGGER_MS = 750, // the same if either node has a slow profile
+    PATHS_ROUND_MS = 1000,       // interval between the later rounds of a search
+    PATHS_QUEUE_MS = 5000,       // a message that finds no link for this long is dropped; its sender retries
     PATHS_QUEUE_SIZE_MAX = 4 * 1024 * 1024, // bytes per node; a larger queue is dropped
     PATHS_PAUSE_MS = 15000, // searches that are less than this apart count as one period of unreachability
     PATHS_REDIAL_MS = 5000, // first delay before a node that is reached through a relay is dialled again

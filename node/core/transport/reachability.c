@@ -1,5 +1,7 @@
 #include "node/core/transport/reachability.h"
 
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -73,6 +75,7 @@ void reachability_on_open(struct net *net, const struct link *link, bool is_requ
 void reachability_moved(struct net *net)
 {
     net->reachability = (struct reachability){.test_ms = net->self->now_ms + REACHABILITY_FIRST_MS};
+    net->keepalive = (struct keepalive){0};
 }
 
 void reachability_on_result(struct net *net, const struct node_id *from, bool has_passed)
@@ -85,6 +88,8 @@ void reachability_on_result(struct net *net, const struct node_id *from, bool ha
     state->dialed_ms = net->self->now_ms;
     state->delay_ms = has_passed ? 0 : MIN_OF(2 * state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS_MAX);
     state->delay_ms = MAX_OF(state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS);
+    if (!has_passed && fleet_pace(net->fleet, from) != PROFILE_LAN && net->fleet->is_outbound_only)
+        state->delay_ms = REACHABILITY_SLOW_RETRY_MS;
     state->test_ms = net->self->now_ms + state->delay_ms;
     if (net->fleet->is_outbound_only != has_passed)
         return;
@@ -129,16 +134,21 @@ static void keep_home_relays(struct net *net)
 {
     AUTO_FREE struct node_id *ids = NULL;
     const size_t count = relay_rank(net, &net->self->id, &ids);
-    for (size_t i = 0, kept = 0; i < count && kept < REACHABILITY_RELAY_COUNT; i++) {
-        if (fleet_is_outbound_only(net->fleet, &ids[i]))
+    const struct members *members = gossip_members(net->fleet->gossip);
+    const size_t wanted = net->self->profile == PROFILE_LAN ? REACHABILITY_RELAY_COUNT : MONITORS_COUNT;
+    for (size_t i = 0, kept = 0; i < count && kept < wanted; i++) {
+        if (fleet_is_outbound_only(net->fleet, &ids[i]) ||
+            (kept && monitors_is_leaf(members, members_find(members, &ids[i]))))
             continue;
         kept++;
         struct link *link = links_find_working(net, &ids[i], true);
         const uint64_t failed_ms = paths_get(net, &ids[i])->failed_ms;
-        if (link)
+        if (link) {
             link->is_kept = true;
-        else if (!failed_ms || net->self->now_ms - failed_ms >= REACHABILITY_RETRY_MS)
+            net->keepalive.trial_link = link->id;
+        } else if (!failed_ms || net->self->now_ms - failed_ms >= REACHABILITY_RETRY_MS) {
             paths_search(net, &ids[i], true);
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 // needed it to dial back, and when it has a connection to a peer anyway but nobody has dialled it lately. If
 // the test fails, the node is outbound-only. It then says so in its alive record, repeats the test with
 // exponential backoff, and keeps links open to a few peers, its home relays, through which all others can
-// reach it (relayed_links.h).
+// reach it (relayed_links.h). The home relays of a slow node are its monitors (gossip/monitors.h).
 //
 // A test connection is closed once the handshake has proved the node's key, so another machine at the same
 // private address does not pass. A peer dials only the address that it knows for the requester, at most once
@@ -23,6 +23,7 @@ enum {
     REACHABILITY_FIRST_MS = 3000,  // time after startup in which a peer will usually dial this node anyway
     REACHABILITY_RETRY_MS = 10000, // delay before a test is repeated; doubles after each failure
     REACHABILITY_RETRY_MS_MAX = 300 * 1000,
+    REACHABILITY_SLOW_RETRY_MS = 3600 * 1000, // the delay after the second failure if either node is slow
     REACHABILITY_VALID_MS = 600 * 1000, // how long an inbound connection proves that this node can be dialled
     REACHABILITY_RELAY_COUNT = 3,
 };

@@ -14,10 +14,12 @@
 
 enum evidence { // best first
     WORKED_FOR_NODE,
+    MONITOR, // of a hidden node, which keeps a link to it (gossip/monitors.h)
     WORKED_FOR_OTHERS,
     JUST_HEARD,
     HAS_LINK,
     UNTRIED,
+    SLOW,
     OUTBOUND_ONLY,
     DIAL_FAILED,
 };
@@ -33,10 +35,20 @@ static enum evidence evidence_for(const struct net *net, const struct node_id *i
     const struct path *path = paths_find(net, id);
     const struct node_id to_node = paths_known_relay(net, node), to_id = paths_known_relay(net, id);
     const struct link *link = links_find_working(net, id, true);
-    if (!link && ((path && path->failed_ms) || !node_id_is_zero(&to_id)))
+    const struct members *members = gossip_members(net->fleet->gossip);
+    const struct members_node *target = members_find(members, node);
+    const bool is_monitor = target && monitors_is_hidden(target) && monitors_include(target, id);
+    // A monitor gets another chance, because the other nodes look for a hidden node there first.
+    const bool has_failed =
+        path && path->failed_ms && (!is_monitor || net->self->now_ms - path->failed_ms < PATHS_REDIAL_MS_MAX);
+    if (!link && (has_failed || !node_id_is_zero(&to_id)))
         return DIAL_FAILED;
     if (node_id_equal(&to_node, id))
         return WORKED_FOR_NODE;
+    if (is_monitor)
+        return MONITOR;
+    if (monitors_is_leaf(members, members_find(members, id)))
+        return fleet_is_outbound_only(net->fleet, id) ? OUTBOUND_ONLY : SLOW;
     if (node_id_equal(&net->paths.last_relay, id) && !node_id_equal(node, &net->self->id))
         return WORKED_FOR_OTHERS;
     if (fleet_is_outbound_only(net->fleet, id))
