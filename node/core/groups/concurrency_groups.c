@@ -58,12 +58,14 @@ static void add_to_view(const struct groups *groups, const struct directory_node
     if (is_unreachable || (!is_counted && fleet_is_offline(fleet, &node->id)))
         return;
     *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
-    bool is_stalled = stall_of(fleet, &node->id) != MEMBER_STALL_NONE;
-    if (!is_counted || node->is_worker || (is_stalled && view->has_healthy_owner))
+    // Stalled nodes own groups only if there is no other node, and slow ones only if there is no faster one.
+    const unsigned class =
+        (stall_of(fleet, &node->id) ? PROFILE_COUNT : 0U) + fleet_profile(fleet, &node->id);
+    if (!is_counted || node->is_worker || (view->owner_count && class > view->owner_class))
         return;
-    if (!is_stalled && !view->has_healthy_owner) // stalled nodes own groups only if there is no other node
+    if (class < view->owner_class)
         view->owner_count = 0;
-    view->has_healthy_owner |= !is_stalled;
+    view->owner_class = class;
     struct rendezvous_node *owner = APPEND(view->owners, view->owner_count, view->owner_capacity);
     *owner = (struct rendezvous_node){.id = node->id, .weight = node->weight};
     memcpy(owner->salt, node->salt, sizeof owner->salt);

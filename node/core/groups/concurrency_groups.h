@@ -37,7 +37,7 @@ struct groups_view {
     size_t member_count, member_capacity;
     struct rendezvous_node *owners; // owned; the members that are eligible to own a group
     size_t owner_count, owner_capacity;
-    bool has_healthy_owner; // `owners` holds no stalled nodes (membership/stall.h)
+    unsigned owner_class; // how suitable all of `owners` are; lower is better
     // The cached node lists are valid until the membership counter or the node directory's counter changes,
     // or until the time until_ms
     uint64_t change_count, directory_generation, until_ms;

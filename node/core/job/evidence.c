@@ -75,7 +75,7 @@ static int64_t eligible_until_ms(const struct jobs *jobs, const struct job *job,
 // not show that: the links may never have worked, and a long history takes longer than EVIDENCE_SYNC_MS.
 static bool has_delivered(const struct contact_span *span, int64_t from_ms)
 {
-    return span->until_ms - from_ms >= EVIDENCE_SYNC_MS &&
+    return span->until_ms - from_ms >= EVIDENCE_SYNC_MS + span->unnoticed_ms &&
            span->until_ms - span->backlog_ms >= EVIDENCE_QUIET_MS &&
            !(span->is_silent && span->message_ms < from_ms);
 }

@@ -75,6 +75,7 @@ struct candidate { // ranking criteria in order of precedence; lower is better
     bool is_suspect;
     uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
     bool must_wait;          // the local time has yet to come by its zone rules (job/local_due_times.h)
+    enum profile profile;    // PROFILE_LAN for the job's preferred node
     bool is_full;
     uint32_t task_count;
     bool is_second_choice; // not the job's preferred node
@@ -92,6 +93,7 @@ static bool is_better(const struct candidate *a, const struct candidate *b)
     ORDER(is_suspect);
     ORDER(failed_attempt);
     ORDER(must_wait);
+    ORDER(profile);
     ORDER(is_full);
     ORDER(task_count);
     ORDER(is_second_choice);
@@ -133,7 +135,9 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     const struct node_id *id = &node->rank.id;
     bool is_self = node_id_equal(id, &choice->jobs->self->id);
     bool is_preferred = jobs_prefers(choice->reach, node->entry);
-    bool is_worth_waiting = is_preferred && !choice->request->is_offload;
+    // Between slow nodes, the last report of free slots may be hours old.
+    bool is_slow = MAX_OF(node->profile, choice->jobs->self->profile) != PROFILE_LAN && !is_self;
+    bool is_worth_waiting = (is_preferred || is_slow) && !choice->request->is_offload;
     struct candidate candidate = {
         .is_stalled = node->stall != MEMBER_STALL_NONE,
         .is_suspect =
@@ -141,6 +145,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
                          node_id_is_among(id, choice->request->declined, choice->request->declined_count)),
         .must_wait = hash_is_zero(&choice->request->key->cause) &&
                      zone_agreement_is_later(choice->jobs, choice->job, node->zones),
+        .profile = is_preferred ? PROFILE_LAN : node->profile,
         .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
         .is_second_choice = !is_preferred,
         .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
@@ -182,7 +187,8 @@ static bool qualifies(const struct choice *choice, const struct candidate *candi
         return false;
     return !choice->request->is_offload ||
            !(candidate->is_stalled || candidate->is_suspect || candidate->is_full ||
-             candidate->failed_attempt || candidate->must_wait);
+             candidate->failed_attempt || candidate->must_wait ||
+             candidate->profile > choice->jobs->self->profile);
 }
 
 static struct hash key_of(const struct job *job, const struct attempts_key *key)

@@ -100,6 +100,7 @@ struct candidate {
     enum owner_class class;
     bool hands_over; // it would own the job without being able to run it
     bool is_preferred;
+    enum profile profile;
     struct rendezvous_place place;
 };
 
@@ -114,6 +115,7 @@ static struct candidate candidate_of(const struct ranking *ranking, const struct
     const bool hands_over = !runs && ranking->has_worker && jobs_admits_owner(reach, node->entry);
     return (struct candidate){.class = class_of(ranking->job, reach, node, runs || hands_over),
                               .hands_over = hands_over,
+                              .profile = node->profile,
                               .is_preferred = jobs_prefers(reach, node->entry)};
 }
 
@@ -130,6 +132,8 @@ static bool comes_before(const struct candidate *left, const struct candidate *r
         return right->hands_over;
     if (left->is_preferred != right->is_preferred)
         return left->is_preferred;
+    if (left->profile != right->profile)
+        return left->profile < right->profile;
     return rendezvous_compare(&left->place, &right->place) < 0;
 }
 
@@ -141,6 +145,16 @@ static void add_candidate(struct first *first, const struct candidate *candidate
         first->items[at] = first->items[at - 1];
     first->items[at] = *candidate;
     first->count = MIN_OF(first->count + 1, (size_t)OWNER_REPLICA_COUNT);
+}
+
+// Drops the last replica if it is the only metered one.
+static void spare_metered(struct first *first)
+{
+    size_t faster_count = 0;
+    while (faster_count < first->count && first->items[faster_count].profile != PROFILE_METERED)
+        faster_count++;
+    if (faster_count == OWNER_REPLICA_COUNT - 1)
+        first->count = faster_count;
 }
 
 void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
@@ -162,6 +176,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         jobs->self->effort.scores++;
         add_candidate(&first, &candidate);
     }
+    spare_metered(&first);
     *ret_rank = (struct owner_rank){
         .count = first.count, .none_eligible = !first.count || first.items[0].class > CLASS_LAST_ELIGIBLE};
     for (size_t i = 0; i < first.count; i++)
@@ -203,7 +218,13 @@ bool owner_is_replica(struct jobs *jobs, const struct job *job)
 {
     if (fleet_is_worker(jobs->fleet, &jobs->self->id))
         return !job->spec.is_per_node && jobs_may_own(jobs, job, &jobs->self->id);
-    return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK);
+    if (is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK))
+        return false;
+    if (jobs->self->profile != PROFILE_METERED)
+        return true;
+    struct owner_rank rank;
+    owner_rank(jobs, job, NULL, 0, &rank);
+    return node_id_is_among(&jobs->self->id, rank.nodes, rank.count);
 }
 
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
@@ -230,15 +251,19 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
         struct rendezvous_node rank = {.id = node->id, .weight = node->weight};
         memcpy(rank.salt, node->salt, sizeof rank.salt);
         struct candidate candidate = {.is_preferred = jobs_prefers(&reach, node),
+                                      .profile = fleet_profile(jobs->fleet, &node->id),
                                       .place = rendezvous_draw(&key, &rank)};
         // Point to the node's own id, because the copy in `rank` goes out of scope after this iteration
         candidate.place.id = &node->id;
         add_candidate(&first, &candidate);
     }
+    if (first.count < OWNER_REPLICA_COUNT)
+        return true;
+    spare_metered(&first);
     for (size_t i = 0; i < first.count; i++)
         if (node_id_equal(first.items[i].place.id, id))
             return true;
-    return first.count < OWNER_REPLICA_COUNT;
+    return false;
 }
 
 void owner_enqueue(struct jobs *jobs, struct job *job)

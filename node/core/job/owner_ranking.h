@@ -6,6 +6,9 @@
 // move. A job's preferred node ranks ahead of all equally eligible nodes. When it comes back online, though,
 // it must wait as long as any other node before it may own jobs again.
 //
+// Among equally eligible nodes that are not preferred, a faster profile ranks first. A metered node is not
+// made the third replica behind two faster ones, because it would pay for every run of every job.
+//
 // A worker is ranked only for a job that is pinned to it. While a worker can run any other job, all peers are
 // eligible to own that job; those that can run it themselves rank first.
 #ifndef NODE_CORE_JOB_OWNER_RANKING_H

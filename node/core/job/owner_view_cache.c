@@ -57,6 +57,7 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
                                      .zones = member ? &member->zones : &jobs->self->zones.announced,
                                      .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
                                      .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
+                                     .profile = fleet_profile(jobs->fleet, &entry->id),
                                      .stall = stall_of(jobs->fleet, &entry->id),
                                      .takes_work = fleet_may_own(jobs->fleet, &entry->id),
                                      .can_store = fleet_can_store(jobs->fleet, &entry->id),
@@ -77,7 +78,7 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
                                (uint64_t)(!is_counted && fleet_is_offline(jobs->fleet, &member->id)));
     // This time changes whenever the member comes back, so even a very short absence changes the hash
     hasher_add_u64(hasher, member->confirmed_ms);
-    hasher_add_u64(hasher, member->stall);
+    hasher_add_u64(hasher, (uint64_t)member->profile << 8 | member->stall);
     for (size_t i = 0; i < COUNT_OF(member->features.tags) && member->features.tags[i]; i++)
         hasher_add_u64(hasher, member->features.tags[i]);
     hasher_add_u64(hasher, member->zones.knows_none);

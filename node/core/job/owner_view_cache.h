@@ -19,6 +19,7 @@ struct owner_view_node {
     const struct member_zones *zones; // the time zones that the node lacks
     uint32_t clock_error_ms;
     enum member_stall stall;
+    enum profile profile;
     bool trusts_clock;
     bool takes_work;
     bool can_store;    // the node's disk has not failed

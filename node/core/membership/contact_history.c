@@ -158,6 +158,8 @@ struct contact_span contact_history_get(const struct fleet *fleet, const struct 
 {
     const struct contact_peer *peer = find_peer(&fleet->contacts, id);
     struct contact_span span = find_period(fleet, peer);
+    const enum profile pace = fleet_pace(fleet, id);
+    span.unnoticed_ms = pace == PROFILE_LAN ? 0 : (int64_t)profile_interval_ms(pace);
     if (peer) {
         span.message_ms = peer->message_ms;
         span.backlog_ms = peer->backlog_ms;

@@ -57,6 +57,7 @@ struct contact_history {
 struct contact_span {
     int64_t since_ms, until_ms; // until_ms is the current time while the peer is alive
     int64_t message_ms, backlog_ms;
+    int64_t unnoticed_ms; // a slow profile may have hidden the loss of contact for this long before until_ms
     bool is_alive, is_silent;
     bool is_assumed; // until_ms is derived from this node's start, not from a reply of the peer
 };

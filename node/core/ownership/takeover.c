@@ -184,6 +184,19 @@ static size_t count_executors(const struct job *job)
     return count;
 }
 
+// Queries a node that is no replica but may have been one lately. If it is slower than this node, it could
+// have failed unnoticed and hold up the takeover, so it is queried only until anti-entropy has had time to
+// hand its records to the replicas.
+static void add_former_replica(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+{
+    enum { HANDOVER_MS = 2 * EVIDENCE_SYNC_MS };
+    struct node_id returned;
+    if (fleet_profile(takeovers->fleet, id) <= takeovers->self->profile ||
+        takeovers->self->now_ms - takeovers->fleet->returned_ms < HANDOVER_MS ||
+        fleet_list(takeovers->fleet, HANDOVER_MS, &returned, 1))
+        add_peer(takeovers, job, id);
+}
+
 // Makes this node's takeover query the job's current replicas. It also queries the nodes that came back
 // online within the last hour, and the nodes that stood in as replicas while those were offline.
 static void add_replicas(struct takeovers *takeovers, struct job *job)
@@ -200,9 +213,9 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
         return;
     owner_rank(takeovers->jobs, job, without, count, &rank);
     for (size_t i = 0; i < rank.count; i++)
-        add_peer(takeovers, job, &rank.nodes[i]);
+        add_former_replica(takeovers, job, &rank.nodes[i]);
     for (size_t i = 0; i < count; i++)
-        add_peer(takeovers, job, &without[i]);
+        add_former_replica(takeovers, job, &without[i]);
 }
 
 static void begin_epoch(struct takeovers *takeovers, struct job *job)
