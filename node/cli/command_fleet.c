@@ -16,6 +16,8 @@ static const struct command_option INIT[] = {
      .help = "with --from: read the backup's passphrase from the first line of this file instead of "
              "prompting"},
     {"service", NULL, .help = "also install and start the agent as a system service"},
+    {"profile", "NAME", .help = "with --service: the agent's network profile: lan, wan or metered",
+     .default_text = "lan"},
 };
 
 static const struct command_option AGENT[] = {
@@ -35,7 +37,8 @@ static const struct command_option AGENT[] = {
          "lan, wan or metered: a slower profile saves traffic, but a failure of this node is noticed later",
      .default_text = "lan"},
     {"metered", "IFACE",
-     .help = "treat this network interface as metered, so that jobs with --when unmetered=yes wait",
+     .help = "treat this network interface as metered, so that jobs with --when unmetered=yes wait; to "
+             "reduce the agent's own traffic, use --profile",
      .is_repeatable = true},
     {"policy", "FILE",
      .help = "a policy file that restricts what jobs may do on this node, in addition to "
@@ -73,6 +76,8 @@ static const struct command_option JOIN[] = {
     {"anew", NULL,
      .help = "discard the node that is set up here, with its keys and history, and join as a new node"},
     {"service", NULL, .help = "also install and start the agent as a system service"},
+    {"profile", "NAME", .help = "with --service: the agent's network profile: lan, wan or metered",
+     .default_text = "lan"},
 };
 
 static const struct command_option DRAIN[] = {

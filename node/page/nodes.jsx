@@ -9,7 +9,7 @@ import { count, duration, number, size } from "./format.js";
 
 const JOB_COUNT = 20, QUEUE_LIMIT = 20;
 export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
-const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via`;
+const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via,profile`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function problemOf(member) {
@@ -64,13 +64,14 @@ const COLUMNS = [
     ["Clock offset", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
     ["Path", pathOf, "tight wide apart"],
+    ["Profile", ({ profile }) => profile, "tight wide"],
     ["Version", ({ version }) => version, "tight wide apart"],
     ["Labels", labelsOf, "wide"],
 ];
 
 function List({ search = "" }) {
     const { all, members, meters } = useMembers(kinds("run", "member", "job")), wanted = search.trim().toLowerCase();
-    const shown = all.filter((member) => [member.name, member.state, member.role, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
+    const shown = all.filter((member) => [member.name, member.state, member.role, member.profile, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
     return (
         <>
             <h1>Nodes {members.answer && <small>{wanted && `${shown.length} of `}{all.length}</small>}</h1>
@@ -136,6 +137,7 @@ function Node({ name, status }) {
                             ["Role", member.role],
                             ["Address", member.address],
                             ["Path", pathOf(member)],
+                            ["Profile", member.profile],
                             ["Labels", labelsOf(member)],
                             ["Clock offset", clockOf(member)],
                             ["Disk", diskOf(member)],

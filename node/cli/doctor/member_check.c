@@ -386,11 +386,23 @@ static void check_confinement(struct doctor_context *doctor)
                   partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
 }
 
+// Reports this node's expected traffic in decimal megabytes, the unit of data plans.
+static void add_traffic(struct doctor_context *doctor)
+{
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
+        if (member->self && member->idle_bytes_per_day)
+            report_ok(&doctor->report, "profile %s (about %.0f MB a month while idle)",
+                      profile_name(member->profile), (double)member->idle_bytes_per_day * 30 / 1e6);
+    }
+}
+
 void member_check_all(struct doctor_context *doctor)
 {
     if (!doctor->member_count)
         return;
     check_ports(doctor);
+    add_traffic(doctor);
     check_unheard(doctor);
     check_drained(doctor);
     check_clocks(doctor);

@@ -5,6 +5,7 @@
 // JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
 const char *const reply_json_member_roles[] = {"peer", "worker"};
+static const char *const PROFILES[PROFILE_COUNT] = {"lan", "wan", "metered"};
 static const char *const PATHS[] = {"unknown", "direct", "outbound_only", "relayed", "unreachable"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
 static const char *const STORAGE_STATES[] = {"ok", "full", "failed"};
@@ -78,6 +79,8 @@ static void describe_member(struct object out, const void *item)
     object_text_or_null(out, "address", member->address);
     object_enum(out, "path", OBJECT_WORDS(PATHS), member->path);
     object_text_or_null(out, "via", member->via);
+    object_enum(out, "profile", OBJECT_WORDS(PROFILES), member->profile);
+    object_integer_if(out, "idle_bytes_per_day", member->self, (int64_t)member->idle_bytes_per_day);
     object_labels(out, "labels", &member->labels);
     object_resources(out, "capacity", &member->capacity);
     object_bool(out, "self", member->self);

@@ -113,12 +113,18 @@ static int add_discipline(const struct command_line *line, struct args *args)
     return COMMAND_DONE;
 }
 
-static int add_profile(const struct command_line *line, struct args *args)
+int agent_check_profile(const char *name)
 {
     enum profile profile;
+    return !name || profile_parse(name, &profile)
+               ? COMMAND_DONE
+               : print_usage("--profile %.60s: expected lan, wan or metered", name);
+}
+
+static int add_profile(const struct command_line *line, struct args *args)
+{
     const char *text = command_line_find(line, "profile");
-    if (text && !profile_parse(text, &profile))
-        return print_usage("--profile %.60s: expected lan, wan or metered", text);
+    RETURN_IF_ERROR(agent_check_profile(text));
     if (text)
         add_option(args, "--profile", text);
     return COMMAND_DONE;

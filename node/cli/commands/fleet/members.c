@@ -64,6 +64,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     grid_add(grid, reply_json_member_roles[member->is_worker]);
     grid_add(grid, member->address[0] ? member->address : "-");
     grid_add(grid, describe_path(member).text);
+    grid_add(grid, profile_name(member->profile));
     grid_add(grid, labels[0] ? labels : "-");
     grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
     grid_add(grid, member->version[0] ? member->version : "-");
@@ -85,7 +86,7 @@ static int print_documents(struct client *client)
 
 static int print_table(struct client *client, bool is_all)
 {
-    static const char *const HEADINGS[] = {"NAME",    "STATE",  "ROLE",     "ADDRESS",   "PATH",
+    static const char *const HEADINGS[] = {"NAME",    "STATE",  "ROLE",     "ADDRESS",   "PATH", "PROFILE",
                                            "~LABELS", "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
     CLEANUP(grid_deinit) struct grid grid = {0};

@@ -16,6 +16,7 @@
 #include "node/cli/client/client.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/agent.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
@@ -33,6 +34,7 @@
 enum {
     START_WAIT_MS = 30000,
     OUTPUT_SIZE_MAX = 4096,
+    OPTIONS_SIZE_MAX = 64 * 1024,
 };
 
 // Shell script that creates the system user, with variants for shadow-utils, BusyBox and OpenWrt.
@@ -352,13 +354,50 @@ static int install(struct service *service)
     return COMMAND_DONE;
 }
 
+// Reads the options file into `text` and appends the line that selects the profile. Options that are already
+// there are shell text of the administrator, which is never rewritten.
+static int add_profile(const char *profile, struct buffer *text)
+{
+    static const char SETTING[] = "KATYDID_OPTIONS=";
+    AUTO_FREE char *wanted = print_new("%s\"--profile %s\"\n", SETTING, profile);
+    int error = file_load(MANAGER_OPTIONS_FILE, OPTIONS_SIZE_MAX, text);
+    if (error && error != -ENOENT)
+        return print_failure("cannot read " MANAGER_OPTIONS_FILE ": %s", strerror(-error));
+    if (bytes_equal(buffer_view(text), bytes_of_text(wanted)))
+        return COMMAND_DONE;
+    if (text->size && memmem(text->data, text->size, SETTING, strlen(SETTING)))
+        return print_failure(
+            MANAGER_OPTIONS_FILE
+            " already has KATYDID_OPTIONS: put --profile %s there, and leave it out of this command",
+            profile);
+    if (text->size && text->data[text->size - 1] != '\n')
+        buffer_add_u8(text, '\n');
+    buffer_add_text(text, wanted);
+    return COMMAND_DONE;
+}
+
+static int put_profile(const char *profile)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct stat status;
+    RETURN_IF_ERROR(add_profile(profile, &text));
+    return put_file(MANAGER_OPTIONS_FILE, buffer_view(&text),
+                    stat(MANAGER_OPTIONS_FILE, &status) == 0 ? status.st_mode & 0777 : 0644);
+}
+
 int service_prepare(const struct command_line *line)
 {
     struct service service;
+    CLEANUP(buffer_deinit) struct buffer options = {0};
+    const char *profile = command_line_find(line, "profile");
+    RETURN_IF_ERROR(agent_check_profile(profile));
     if (!command_line_has(line, "service"))
-        return COMMAND_DONE;
+        return profile ? print_usage("--profile needs --service; otherwise give it to `katydid agent`")
+                       : COMMAND_DONE;
     RETURN_IF_ERROR(open_service(line, NULL, &service));
     RETURN_IF_ERROR(check_same_node(&service));
+    if (profile)
+        RETURN_IF_ERROR(add_profile(profile, &options));
     return make_user(&service);
 }
 
@@ -368,6 +407,8 @@ int service_finish(const struct command_line *line)
     if (!command_line_has(line, "service"))
         return COMMAND_DONE;
     int status = open_service(line, NULL, &service);
+    if (status == COMMAND_DONE && command_line_has(line, "profile"))
+        status = put_profile(command_line_find(line, "profile"));
     if (status == COMMAND_DONE)
         status = install(&service);
     if (status != COMMAND_DONE)
