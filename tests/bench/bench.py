@@ -25,6 +25,7 @@ import failover  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import membership  # noqa: E402
+import metered  # noqa: E402
 import processes  # noqa: E402
 import queries  # noqa: E402
 import serf  # noqa: E402
@@ -366,6 +367,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
+         "metered": metered.measure,
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 
 

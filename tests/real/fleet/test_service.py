@@ -59,6 +59,14 @@ class Service(fleet_case.FleetCase):
         durable = self.node.renames("service", "install", "systemd")
         self.assertEqual((durable["/usr/local/bin/katydid"], durable[UNIT]), (True, True))
 
+    def test_init_writes_profile_unless_options_exist(self):
+        # systemd seems to run, so the files are written, but the service cannot be loaded.
+        self.shell("mkdir -p /run/systemd/system; echo KATYDID_OPTIONS=--no-beacon > /etc/default/katydid")
+        self.assertIn("put --profile wan there", self.refusal("init", "--service", "--profile", "wan"))
+        self.shell("printf TZDIR=/zones > /etc/default/katydid")
+        self.node.run("init", "--service", "--profile", "wan", status=None)
+        self.assertEqual(self.shell('. /etc/default/katydid; echo "$TZDIR $KATYDID_OPTIONS"'), "/zones --profile wan")
+
     def test_install_creates_user_binary_and_unit_and_remove_deletes_unit(self):
         self.node.init()
         self.assertIn("created the system user katydid", self.node.run("service", "install", "systemd").stdout)

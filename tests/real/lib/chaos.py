@@ -38,11 +38,12 @@ LOG_SAMPLE_COUNT = 20
 class Chaos:
     """One fleet and the evidence about it. Use as a context manager: leaving it removes the fleet."""
 
-    def __init__(self, load, node_count, nat_count=0, seed=1):
+    def __init__(self, load, node_count, nat_count=0, seed=1, profiles=("lan",)):
         self.load, self.node_count, self.rng = load, node_count, random.Random(seed)
         behind_nat = range(node_count - nat_count + 1, node_count + 1)
         self.fleet = Fleet("chaos", functools.partial(FilteredNetwork, behind_nat))
         self.workload = Workload(self.fleet, random.Random(seed))
+        self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.faults, self.memory, self.crashes = [], [], []
         self.begin = self.end = None
         self.done = threading.Event()
@@ -60,6 +61,8 @@ class Chaos:
 
     def start(self):
         """Creates the fleet and its standing jobs."""
+        for name, profile in self.profiles.items():
+            self.fleet.node(name).agent_options = ["--profile", profile]
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
             self.fleet.join(f"n{number}", first)
@@ -149,11 +152,11 @@ class Chaos:
                 facts["anchor"] = history.ms_of(anchor) / 1000 if anchor else 0
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
                 "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs,
-                "requests": self.workload.requests, "views": views, "memory": self.memory}
+                "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles}
 
     def evidence(self):
         """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""
-        deadline = time.time() + 90 * PATIENCE
+        deadline = time.time() + 90 * PATIENCE + max(map(chaos_rules.NOTICE_S.get, self.profiles.values()))
         while True:
             time.sleep(2 * chaos_rules.SETTLE_S)
             evidence = self._collect()
@@ -185,6 +188,8 @@ def parse_options():
     parser.add_argument("--nodes", type=int, default=5, choices=range(4, 32), metavar="4..31",
                         help="with --load: the number of nodes (default: 5)")
     parser.add_argument("--nat", type=int, default=0, metavar="N", help="with --load: how many of them are behind NAT")
+    parser.add_argument("--profiles", nargs="+", choices=list(chaos_rules.NOTICE_S), default=["lan"], metavar="PROFILE",
+                        help="the nodes get these profiles in turn, like: lan lan wan lan metered (default: lan)")
     parser.add_argument("--faults", nargs="+", choices=list(chaos_faults.BY_NAME), default=list(chaos_faults.BY_NAME),
                         metavar="FAULT", help="only these: " + " ".join(chaos_faults.BY_NAME))
     parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/busy or DIR/quiet")
@@ -217,7 +222,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if not options.load:
         return run_default_fleets(options.seed)
-    with Chaos(options.load, options.nodes, options.nat, options.seed) as chaos:
+    with Chaos(options.load, options.nodes, options.nat, options.seed, options.profiles) as chaos:
         chaos.start()
         chaos.run_faults(options.minutes * 60, options.faults)
         evidence = chaos.evidence()

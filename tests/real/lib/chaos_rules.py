@@ -1,6 +1,7 @@
 # chaos_rules.py - judges a run of tools/chaos. Pure functions of the evidence, which is a dict that JSON can hold:
 #
 #   nodes        the node names
+#   profiles     {node name: profile}; optional
 #   begin, end   the judged period; all times are Unix seconds
 #   faults       [{kind, is_condition, begin, end, disabled: node names}], including stalls of the test machine
 #   executions   the witness (chaos_workload.read_witness)
@@ -17,6 +18,7 @@ from chaos_workload import expected_output
 
 SAFE_AFTER_S = 10  # a run that ended this long before a fault must never be repeated
 SETTLE_S = 15  # this long after a fault began or ended, no due time may be missed
+NOTICE_S = {"lan": 0, "wan": 15, "metered": 80}  # a node with this profile may notice a change this much later
 START_S = 5  # a due time counts as undisturbed if nothing changes for this long after it
 MEMORY_RUN_MIN_S = 600  # caches are still filling in a shorter run
 MEMORY_GROWTH_MAX = 1.15
@@ -43,6 +45,11 @@ def duplicates(evidence):
     return [group for group in groups if len(group) > 1]
 
 
+def notice_s(evidence, names):
+    """Returns how much later than lan nodes the slowest of these nodes may notice a fault or its end."""
+    return max(NOTICE_S[evidence.get("profiles", {}).get(name, "lan")] for name in names)
+
+
 def is_disrupted(evidence, since, until):
     """Returns True if a fault that can separate nodes was active in the period, or had only just ended."""
     return any(not fault["is_condition"] and fault["begin"] <= until and since <= fault["end"] + SETTLE_S
@@ -53,7 +60,8 @@ def repeated_runs(evidence):
     """A duplicate needs a fault while the first run was due, running or less than SAFE_AFTER_S old."""
     for first, *others in duplicates(evidence):
         until = first["ended"] + SAFE_AFTER_S if first["ended"] else others[-1]["started"]
-        if not is_disrupted(evidence, min(first["due"], first["started"]), until):
+        since = min(first["due"], first["started"]) - notice_s(evidence, [run["node"] for run in (first, *others)])
+        if not is_disrupted(evidence, since, until):
             yield f"{describe(first)} ran again on {', '.join(other['node'] for other in others)}"
 
 

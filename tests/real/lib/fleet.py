@@ -89,6 +89,7 @@ def report(test, what, value, unit="", goal=""):
 
 class Node:
     def __init__(self, fleet, name, index):
+        self.agent_options = []  # for every start of the agent
         self.fleet, self.name, self.index = fleet, name, index
         self.address, self.prefix = fleet.network.add(index)
         self.listen = self.address
@@ -171,7 +172,7 @@ class Node:
         """Starts the agent and by default waits until it responds. If `gate` is a pipe, the start is delayed until
         its EOF."""
         assert not self.agent or self.agent.poll() is not None, "the agent is already running"
-        command = self.command("agent", "--listen", f"{self.listen}:{port}", *options)
+        command = self.command("agent", "--listen", f"{self.listen}:{port}", *self.agent_options, *options)
         if gate is not None:
             command = ["/bin/sh", "-c", 'read -r _; exec "$@" </dev/null', "sh", *command]
         with open(self.log, "ab") as log:

@@ -56,6 +56,14 @@ void sim_check_exited(struct sim *sim, struct sim_node *node)
     sim_propagation_down(sim, node);
 }
 
+uint64_t sim_check_slowness_ms(const struct sim *sim)
+{
+    enum profile slowest = PROFILE_LAN;
+    for (size_t i = 0; i < sim->node_count; i++)
+        slowest = MAX_OF(slowest, sim->nodes[i]->profile);
+    return slowest == PROFILE_LAN ? 0 : 2 * profile_interval_ms(slowest) + 4 * profile_timeout_ms(slowest);
+}
+
 void sim_check_disturbed(struct sim *sim)
 {
     sim->check->disturbed_ms = sim->now_ms;
@@ -458,9 +466,10 @@ static void check_duplicate(struct sim *sim, const struct sim_start *earlier, co
     const struct sim_node *by = sim->nodes[later->node];
     bool is_new_here = by->has_lost_data && sim->now_ms - by->up_ms < START_MS;
     // Duplicates are expected while two machines act as one node, but not afterwards.
-    bool is_disturbed = sim->net->loss || is_new_here || is_lost_everywhere(sim, earlier) ||
-                        sim->check->disturbed_ms + DISTURBED_MS >= earlier->started_ms ||
-                        (sim->check->cloned_ms && sim->check->cloned_ms + START_MS >= earlier->started_ms);
+    bool is_disturbed =
+        sim->net->loss || is_new_here || is_lost_everywhere(sim, earlier) ||
+        sim->check->disturbed_ms + DISTURBED_MS + sim_check_slowness_ms(sim) >= earlier->started_ms ||
+        (sim->check->cloned_ms && sim->check->cloned_ms + START_MS >= earlier->started_ms);
     if (!sim_rule(sim, SIM_RULE_DUPLICATE,
                   is_justified(sim, earlier, later) || is_disturbed || !sim->check->is_strict))
         sim_fail(

@@ -115,6 +115,9 @@ void sim_check_undone(struct sim *sim, const struct sim_node *node, const struct
 void sim_check_end_forgotten(struct sim *sim, const struct sim_node *node, const struct sim_run *run);
 void sim_check_jobs_died(struct sim *sim, struct sim_node *node);
 
+// Returns how much longer than lan nodes this fleet may take to notice a fault or its end: two probe
+// intervals and four timeouts of its slowest profile, or 0 if all nodes are lan.
+uint64_t sim_check_slowness_ms(const struct sim *sim);
 // Returns the job's most recent start on any node, or NULL.
 const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name);
 const struct sim_start *sim_check_find_start(const struct sim *sim, const struct run_id *run);

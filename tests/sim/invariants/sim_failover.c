@@ -150,7 +150,8 @@ static void check_in_time(struct sim *sim, const struct expected *expected, enum
 
 static bool was_whole_at(const struct sim *sim, uint64_t at_ms)
 {
-    uint64_t from_ms = before(at_ms, SIM_FAILOVER_RECOVERY_MS), until_ms = at_ms + SIM_FAILOVER_LATE_MS;
+    uint64_t from_ms = before(at_ms, SIM_FAILOVER_RECOVERY_MS + sim_check_slowness_ms(sim)),
+             until_ms = at_ms + SIM_FAILOVER_LATE_MS;
     return until_ms <= sim->now_ms && !sim_connectivity_has_fault(sim, from_ms, until_ms) &&
            sim_connectivity_is_whole(sim, from_ms, until_ms);
 }
@@ -186,7 +187,7 @@ void sim_failover_check_due_times(struct sim *sim, const struct sim_name *name, 
     struct expected due = {.name = name, .due_ms = version->since_ms};
     while ((due.due_ms = sim_version_next(version, due.due_ms)) <= sim->start_wall_ms + (int64_t)until_ms) {
         due.at_ms = (uint64_t)(due.due_ms - sim->start_wall_ms);
-        uint64_t from_ms = before(due.at_ms, SIM_FAILOVER_RECOVERY_MS);
+        uint64_t from_ms = before(due.at_ms, SIM_FAILOVER_RECOVERY_MS + sim_check_slowness_ms(sim));
         uint64_t late_ms = due.at_ms + SIM_FAILOVER_LATE_MS;
         bool is_known = version->since_ms + SIM_FAILOVER_RECOVERY_MS <= due.due_ms;
         if (is_known && !sim_connectivity_has_fault(sim, from_ms, late_ms) &&

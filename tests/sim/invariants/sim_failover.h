@@ -2,7 +2,8 @@
 // (sim_check.h) and of the network (sim_connectivity.h), never by the nodes' records.
 //
 // The comment on each function lists all of its exceptions. The functions assume correct clocks and disks,
-// and jobs that are neither edited nor paused.
+// and jobs that are neither edited nor paused. In a fleet with slow profiles, sim_check_slowness_ms() is
+// added to the time for recovery.
 #ifndef TESTS_SIM_INVARIANTS_SIM_FAILOVER_H
 #define TESTS_SIM_INVARIANTS_SIM_FAILOVER_H
 

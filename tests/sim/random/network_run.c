@@ -208,6 +208,7 @@ static void start_fleet(struct network_run *run)
     struct sim *sim = run->world->sim;
     run->world->joined_count = sim->node_count;
     sim->check->is_strict = true;
+    random_choose_profiles(run->world);
     for (size_t i = 0; i < sim->node_count; i++)
         sim_node_switch_on(sim->nodes[i]);
     if (sim_chance(sim, 300)) // the conditions arise in a running fleet
@@ -230,7 +231,7 @@ void network_run(struct random_run *world, uint64_t seed, int64_t start_wall_ms)
     }
     world->end_ms = sim->now_ms;
     sim_log(sim, "faults end");
-    sim_run(sim, RANDOM_RECOVERY_MS);
+    sim_run(sim, RANDOM_RECOVERY_MS + sim_check_slowness_ms(sim));
     check_executions(&run);
     for (size_t i = 0; i < world->job_count && !sim->failure[0]; i++)
         sim_failover_check_duplicates(random_node(world), sim_jobs_find(sim, world->jobs[i].name));

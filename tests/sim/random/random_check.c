@@ -175,7 +175,8 @@ static bool is_quiet(const struct random_run *world)
 {
     const struct sim *sim = world->sim;
     if (world->cut_count || sim->net->loss ||
-        sim->now_ms < MAX_OF(sim->check->disturbed_ms, sim->check->cloned_ms) + QUIET_MS)
+        sim->now_ms <
+            MAX_OF(sim->check->disturbed_ms, sim->check->cloned_ms) + QUIET_MS + sim_check_slowness_ms(sim))
         return false;
     for (size_t i = 0; i < sim->node_count; i++)
         if (random_is_member(world, i) &&

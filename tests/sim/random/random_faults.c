@@ -440,7 +440,17 @@ void random_recover(struct random_run *world)
         if (!name->is_deleted && name->pause_count)
             random_submit(world, sim_job_resume(sim, world->jobs[i].name, NULL));
     }
-    sim_run(sim, RANDOM_RECOVERY_MS);
+    sim_run(sim, RANDOM_RECOVERY_MS + sim_check_slowness_ms(sim));
     for (int i = 0; i < RECOVER_TRIES && has_retired_claims(world); i++)
         sim_run(sim, RECOVER_TRY_MS);
+}
+
+void random_choose_profiles(struct random_run *world)
+{
+    struct sim *sim = world->sim;
+    for (size_t i = 0; sim->seed % 13 >= 10 && i < sim->node_count; i++) {
+        struct sim_node *node = sim->nodes[i];
+        node->profile = (enum profile)sim_random(sim, PROFILE_COUNT);
+        sim_log(sim, "%s: has the profile %s", node->identity->name, profile_name(node->profile));
+    }
 }

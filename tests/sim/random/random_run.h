@@ -72,4 +72,7 @@ void random_end_clones(struct random_run *world); // at the end: waits until no 
 void random_check(struct random_run *world);       // periodic checks
 void random_final_check(struct random_run *world); // final checks
 
+// Gives each node a random profile in three of thirteen runs. Call before the nodes are switched on.
+void random_choose_profiles(struct random_run *world);
+
 #endif

@@ -113,6 +113,7 @@ static void set_up(struct random_run *world, uint64_t seed, uint64_t random)
     size_t nodes = 1 + (size_t)(random >> 33) % MIXED_NODES_MAX;
     struct sim *sim = world->sim = sim_new(seed, nodes, choose_start_ms(random >> 7));
     choose_faults(world);
+    random_choose_profiles(world);
     if (world->faults & SIM_CLOCK_JUMPS) {
         sim->check->lag_ms = INT64_MAX / 4;
         sim->check->is_time_unknown = true;

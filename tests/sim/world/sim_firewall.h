@@ -3,7 +3,7 @@
 // Both let the machine dial out and refuse inbound connections. An inbound datagram passes only if it comes
 // from an address to which the machine has sent one, and that flow has not been idle for `udp_idle_ms`.
 // Inbound broadcasts never pass. A TCP connection that is idle for `tcp_idle_ms` is forgotten, and its
-// segments are then dropped silently. The kernel's keepalives (every 30 s) count as traffic.
+// segments are then dropped silently. The kernel's keepalives (every 4 minutes) count as traffic.
 //
 // Behind a NAT, the address that the node advertises is private and nobody can reach it. Peers see
 // 203.0.113.N and a translated port, which changes when the mapping has expired. Terms: RFC 4787.

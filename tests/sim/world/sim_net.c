@@ -15,6 +15,8 @@ enum {
     GIVE_UP_MS = 10000,    // the stream closes after retransmitting for this long
     UNREACHABLE_MS = 5000, // time until a connection to a machine that is off or cut off fails
     SYN_RESEND_MS = 1000,  // first retransmission timeout of a SYN; doubles each time
+    UDP_HEADERS_SIZE = 28,
+    TCP_HEADERS_SIZE = 52,
     KEEP_ALIVE_MS = TCP_KEEP_ALIVE_S * 1000,
 };
 
@@ -127,6 +129,7 @@ static bool carries_datagram(struct sim_node *from, const struct sim_node *to, s
 
 static void post_datagram(struct sim_node *to, const struct address *source, struct bytes data)
 {
+    to->wire_bytes += UDP_HEADERS_SIZE + data.size;
     struct sim *sim = to->sim;
     struct event event = {.kind = EVENT_DATAGRAM, .is.datagram.from = *source};
     sim_node_post(to, latency_ms(sim), &event, data);
@@ -155,6 +158,7 @@ void sim_net_datagram(struct sim_node *from, const struct address *to, struct by
     struct sim *sim = from->sim;
     sim->net->datagram_count++;
     sim->net->datagram_bytes += data.size;
+    from->wire_bytes += UDP_HEADERS_SIZE + data.size;
     if (!to->ip_size) {
         broadcast(from, data);
         return;
@@ -349,6 +353,8 @@ static void send_syn(struct sim *sim, void *context, uint64_t number)
         return;
     uint64_t waited_ms = sim->now_ms - stream->opened_ms, again_ms = waited_ms + SYN_RESEND_MS;
     enum syn_outcome outcome = outcome_of_syn(sim, stream);
+    for (int i = 0; i <= (outcome == SYN_ACCEPTED); i++) // a handshake, or a SYN with its repetitions
+        stream->nodes[i]->wire_bytes += (outcome == SYN_DROPPED ? 1U : 4U) * (uint64_t)TCP_HEADERS_SIZE;
     if (outcome == SYN_ACCEPTED)
         accept_stream(sim, stream);
     else if (outcome == SYN_REFUSED)
@@ -441,6 +447,8 @@ static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct 
     stream->used_ms = sim->now_ms;
     sim->net->stream_count += data.size > 0;
     sim->net->stream_bytes += data.size;
+    for (int i = 0; i < 2; i++) // the segments, and one acknowledgement
+        stream->nodes[i]->wire_bytes += data.size + (data.size / TCP_SEGMENT_SIZE_MAX + 2) * TCP_HEADERS_SIZE;
     if (data.size)
         post(stream, other, latency_ms(sim), (struct event){.kind = EVENT_STREAM_BYTES}, data);
     stream->unread[end] += data.size;
