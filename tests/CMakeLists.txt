@@ -16,6 +16,7 @@ foreach(source ${unit_tests})
     katydid_test(unit.${name} PROGRAM test_${name})
 endforeach()
 target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
+target_link_options(test_store_power PRIVATE LINKER:--wrap=pwrite64 LINKER:--wrap=fdatasync)
 
 add_subdirectory(fuzz)
 add_subdirectory(calendar)

@@ -55,6 +55,13 @@ static const struct command_option AGENT[] = {
     {"queue", "DISCIPLINE",
      .help = "the order in which this node starts waiting runs; see `katydid help queues`",
      .default_text = "the fleet's"},
+    {"store-size", "SIZE",
+     .help = "size limit of this node's database; near it, the oldest output and history are deleted",
+     .default_text = "about a tenth of the disk, at most 250M"},
+    {"keep-for", "DUR", .help = "keep no job's history on this node for longer than this",
+     .default_text = "each job's keep.for"},
+    {"keep-runs", "N", .help = "keep no more than about this many runs of each job on this node",
+     .default_text = "each job's keep.runs"},
 };
 
 static const struct command_option INVITE[] = {

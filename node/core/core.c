@@ -68,6 +68,7 @@ static void boot(struct core *core, const struct event_boot *boot)
         (struct resources){self->resources, MIN_OF(boot->capacity.count, COUNT_OF(self->resources))};
     for (size_t i = 0; i < self->capacity.count; i++)
         self->resources[i] = boot->capacity.items[i];
+    core->self.retention = boot->retention;
     dispatch_init(&core->schedule, boot->discipline);
     self->profile = boot->profile;
     self->confined = boot->confined;
@@ -275,6 +276,19 @@ static void storage_changed(struct core *core, enum event_storage storage)
     fleet_dirty(&core->fleet);
 }
 
+// Notes the store's report, and logs the first deletion for lack of space on each day.
+static void store_space_changed(struct self *self, const struct event_store_space *space)
+{
+    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
+    if (self->store_space.size_max_bytes &&
+        space->dropped_ms / day_ms != self->store_space.dropped_ms / day_ms) {
+        const struct reason reason = reason_make(REASON_LOG_STORE_AT_LIMIT, space->size_max_bytes / 1024);
+        outbox_notice(&self->outbox, EFFECT_WARNING, "%s", reason_text(reason.packed).text);
+        event_log_write(self, NULL, NULL, reason.packed);
+    }
+    self->store_space = *space;
+}
+
 static void handle_stored(struct core *core, uint64_t ticket)
 {
     core->self.settled_ticket = MAX_OF(core->self.settled_ticket, ticket);
@@ -308,6 +322,14 @@ static void read_result(struct core *core, const struct event *event)
         finish_loading(core);
 }
 
+static void handle_output(struct core *core, const struct event *event)
+{
+    if (core->self.is_ready)
+        run_events_output(&core->schedule, &event->is.output);
+    else
+        orphans_hold_output(&core->schedule.orphans, &event->is.output);
+}
+
 static void handle_event(struct core *core, const struct event *event)
 {
     switch (event->kind) {
@@ -323,6 +345,9 @@ static void handle_event(struct core *core, const struct event *event)
     case EVENT_STORED:
         handle_stored(core, event->is.stored.ticket);
         return;
+    case EVENT_STORE_SPACE:
+        store_space_changed(&core->self, &event->is.store_space);
+        return;
     case EVENT_STORAGE:
         storage_changed(core, event->is.storage);
         return;
@@ -333,10 +358,7 @@ static void handle_event(struct core *core, const struct event *event)
         runner_frame(core, &event->is.frame);
         return;
     case EVENT_OUTPUT:
-        if (core->self.is_ready)
-            run_events_output(&core->schedule, &event->is.output);
-        else
-            orphans_hold_output(&core->schedule.orphans, &event->is.output);
+        handle_output(core, event);
         return;
     case EVENT_CONTROL:
         api_request(&core->api, event->is.control.client, &event->is.control.request);

@@ -19,6 +19,7 @@ enum event_kind {
     EVENT_DEADLINE,       // the time requested by core_deadline has come; may be spurious
     EVENT_STORED,         // all disk writes up to the given sequence number (ticket) are complete
     EVENT_STORAGE,        // the state of the disk changed
+    EVENT_STORE_SPACE,    // the size limit of the store changed, or history was deleted to keep it
     EVENT_FRAME,          // a frame from the runner
     EVENT_OUTPUT,         // output from a run
     EVENT_CLOCK,          // periodic report of the kernel's clock synchronization status
@@ -84,6 +85,19 @@ struct event_row {
 
 enum event_storage { EVENT_STORAGE_OK, EVENT_STORAGE_FULL, EVENT_STORAGE_FAILED };
 
+struct event_store_space {
+    uint64_t size_max_bytes; // size limit of the database
+    uint64_t needed_bytes;   // free space at which a full disk counts as usable again
+    uint64_t dropped_count;  // history items and output segments ever deleted for lack of space
+    int64_t dropped_ms;      // wall time at which that last happened, or 0
+};
+
+// The most history that this node keeps of any job, whatever the job asks for. 0 means no limit.
+struct event_retention {
+    uint64_t keep_ms;
+    uint32_t keep_runs;
+};
+
 struct event_clock {
     bool is_synchronised; // the clock is synchronized to a time source
     uint32_t error_ms;    // the kernel's estimate of the maximum error, if synchronized
@@ -118,6 +132,7 @@ struct event_boot {
     // default
     const char *discipline;
     enum profile profile;
+    struct event_retention retention;
 };
 
 struct event {
@@ -143,6 +158,7 @@ struct event {
             bool refused;
         } stored;
         enum event_storage storage;
+        struct event_store_space store_space;
         struct event_clock clock;
         struct frame frame;
         struct event_output output;

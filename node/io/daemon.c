@@ -69,7 +69,6 @@ struct daemon {
     struct interfaces interfaces;
     struct listen_result listen;
     struct confine_report confined;
-    uint64_t dropped; // last value of store_dropped, used to warn only once
     unsigned drain_polls;
     bool is_loaded;
     bool is_stopping;
@@ -248,15 +247,6 @@ static void on_store_ready(uv_poll_t *poll, int status, int events)
     }
 }
 
-static void warn_dropped(struct daemon *daemon)
-{
-    uint64_t dropped = store_dropped(daemon->store);
-    if (dropped != daemon->dropped && !daemon->dropped)
-        process_log(EFFECT_WARNING,
-                    "the store has reached its size limit; deleting the oldest output and history");
-    daemon->dropped = dropped;
-}
-
 static void report_clock(struct daemon *daemon)
 {
     struct event event = {.kind = EVENT_CLOCK};
@@ -286,7 +276,6 @@ static void beat(uv_timer_t *timer)
         report_clock(daemon);
     runner_peer_beat(&daemon->runner);
     tcp_tick(&daemon->tcp, clock_now_ms());
-    warn_dropped(daemon);
     memory_tick();
 }
 
@@ -396,6 +385,7 @@ static void boot(struct daemon *daemon, uint64_t generation)
     boot->capacity = (struct resources){options->resources, options->resource_count};
     boot->discipline = options->discipline;
     boot->profile = options->profile;
+    boot->retention = options->retention;
     boot->seeds = seeds;
     boot->seed_count = options->seed_count +
                        listen_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
@@ -410,7 +400,9 @@ static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     uint32_t random_bits;
     clock_entropy(&random_bits, sizeof random_bits);
-    int outcome = store_open(store_name, &(struct store_options){0}, &daemon->store);
+    int outcome =
+        store_open(store_name, &(struct store_options){.size_max_bytes = daemon->options.store_size_bytes},
+                   &daemon->store);
     if (!outcome)
         outcome = store_next_generation(daemon->store, random_bits, ret_generation);
     if (!outcome)

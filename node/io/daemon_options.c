@@ -1,6 +1,7 @@
 #include "node/io/daemon_options.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/os/socket_address.h"
@@ -39,6 +40,12 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
         return profile_parse(text, &options->profile);
     else if (strcmp(option, "--guests") == 0)
         options->has_guests = strcmp(text, "yes") == 0;
+    else if (strcmp(option, "--store-bytes") == 0)
+        options->store_size_bytes = strtoull(text, NULL, 10);
+    else if (strcmp(option, "--keep-ms") == 0)
+        options->retention.keep_ms = strtoull(text, NULL, 10);
+    else if (strcmp(option, "--keep-runs") == 0)
+        options->retention.keep_runs = (uint32_t)strtoul(text, NULL, 10);
     else if (strcmp(option, "--http") == 0)
         return auth_parse_address(text, &options->http);
     else if (strcmp(option, "--http-name") == 0 && options->auth.name_count < AUTH_NAME_COUNT_MAX)

@@ -2,6 +2,7 @@
 #ifndef NODE_IO_DAEMON_OPTIONS_H
 #define NODE_IO_DAEMON_OPTIONS_H
 
+#include "node/core/event.h"
 #include "node/io/http/http_auth.h"
 #include "node/io/listen_addresses.h"
 #include "proto/record/profile.h"
@@ -13,9 +14,11 @@ struct daemon_options {
     size_t seed_count;
     enum profile profile;
     bool has_no_beacon;
-    bool has_guests;     // true if other users may connect as unprivileged clients
-    struct address http; // HTTP listen address, or all zero if HTTP is disabled
-    struct auth auth;    // accepted HTTP host names
+    bool has_guests;           // true if other users may connect as unprivileged clients
+    struct address http;       // HTTP listen address, or all zero if HTTP is disabled
+    struct auth auth;          // accepted HTTP host names
+    uint64_t store_size_bytes; // size limit of the database, or 0 for the default
+    struct event_retention retention;
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
     const char *discipline; // value of --queue (borrowed), or NULL if not given

@@ -2,22 +2,29 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
-bool reserve_file_exists(int directory)
+#include "node/os/disk_budget.h"
+
+// Accepts a slightly smaller file, because the size of some file systems varies, and the budget with it.
+static bool exists(int directory, uint64_t size_bytes)
 {
     struct stat status;
     return fstatat(directory, RESERVE_FILE_NAME, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-           status.st_size == RESERVE_FILE_SIZE;
+           (uint64_t)status.st_size >= size_bytes / 8 * 7;
+}
+
+uint64_t reserve_file_needed_bytes(uint64_t size_bytes)
+{
+    return 2 * size_bytes;
 }
 
 // Fills the file with pseudo-random bytes, so that a compressing file system cannot shrink it.
-static bool fill(int file)
+static bool fill(int file, uint64_t size_bytes)
 {
-    uint32_t block[4096];
+    uint32_t block[1024];
     uint32_t state = 1;
-    for (size_t written = 0; written < RESERVE_FILE_SIZE; written += sizeof block) {
+    for (size_t written = 0; written < size_bytes; written += sizeof block) {
         for (size_t i = 0; i < COUNT_OF(block); i++)
             block[i] = state = state * 1664525u + 1013904223u;
         if (write(file, block, sizeof block) != (ssize_t)sizeof block)
@@ -26,25 +33,24 @@ static bool fill(int file)
     return fsync(file) == 0;
 }
 
-bool reserve_file_make(int directory)
+bool reserve_file_make(int directory, uint64_t size_bytes)
 {
-    struct statvfs disk;
-    if (reserve_file_exists(directory))
+    if (exists(directory, size_bytes))
         return true;
-    if (fstatvfs(directory, &disk) != 0 || (uint64_t)disk.f_bavail * disk.f_frsize <= RESERVE_FILE_FREE_MIN)
+    if (disk_budget_free_bytes(directory) < reserve_file_needed_bytes(size_bytes))
         return false;
     int file =
         openat(directory, RESERVE_FILE_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)
         return false;
-    bool is_filled = fill(file);
+    bool is_filled = fill(file, size_bytes);
     close(file);
     if (!is_filled)
         reserve_file_remove(directory);
     return is_filled;
 }
 
-void reserve_file_remove(int directory)
+bool reserve_file_remove(int directory)
 {
-    unlinkat(directory, RESERVE_FILE_NAME, 0);
+    return unlinkat(directory, RESERVE_FILE_NAME, 0) == 0;
 }

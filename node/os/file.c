@@ -120,3 +120,33 @@ int file_make_parents(const char *path, mode_t mode)
     }
     return 0;
 }
+
+int file_write_at(int fd, const void *data, size_t size, uint64_t offset)
+{
+    const uint8_t *rest = data;
+    while (size) {
+        ssize_t written = pwrite(fd, rest, size, (off_t)offset);
+        if (written < 0 && errno == EINTR)
+            continue;
+        if (written <= 0)
+            return written < 0 ? -errno : -EIO;
+        rest += written;
+        size -= (size_t)written;
+        offset += (uint64_t)written;
+    }
+    return 0;
+}
+
+int file_write_zeroes(int fd, uint64_t from, uint64_t to)
+{
+    // One page at a time, or the kernel may cache the file in larger units and write a whole one at each
+    // sync.
+    const uint8_t zeroes[4096] = {0};
+    int error = 0;
+    while (!error && from < to) {
+        const size_t size = (size_t)MIN_OF(to - from, sizeof zeroes - from % sizeof zeroes);
+        error = file_write_at(fd, zeroes, size, from);
+        from += size;
+    }
+    return error;
+}

@@ -92,6 +92,10 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(37, struct control_status, is_clone),
     CODEC_PARTS(40, struct control_status, findings, finding_count, CONTROL_NAME_COUNT_MAX,
                 struct control_problem, &PROBLEM),
+    CODEC_ANY(50, struct control_status, storage_max_bytes),
+    CODEC_ANY(51, struct control_status, history_dropped_ms),
+    CODEC_ANY(52, struct control_status, keep_ms),
+    CODEC_ANY(53, struct control_status, keep_runs),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {

@@ -159,6 +159,10 @@ struct control_status {
     enum member_confined confined;
     const char *confinement_missing; // the protections that the sandbox lacks, as text for people, or ""
     enum member_storage storage;
+    uint64_t storage_max_bytes; // size limit of the database
+    int64_t history_dropped_ms; // when history was last deleted for lack of space, or 0
+    uint64_t keep_ms;           // `agent --keep-for`, or 0
+    uint32_t keep_runs;         // `agent --keep-runs`, or 0
     uint64_t generation;
     uint64_t up_ms;
     const char *const *listen; // addresses

@@ -30,6 +30,9 @@
     ROW(STALL_RECOVERING, OTHER, "it recovered only recently") \
     ROW(LOG_DISK_FULL, OTHER, "the disk is full: new job definitions are rejected") \
     ROW(LOG_DISK_FAILED, OTHER, "disk writes are failing: this node schedules no runs") \
+    ROW(LOG_STORE_AT_LIMIT, OTHER, \
+        "the database reached its size limit of {limit_kib:number} KiB, so the oldest output and history " \
+        "were deleted|; raise `agent --store-size` or free disk space to keep more") \
     ROW(LOG_DISK_RECOVERED, OTHER, "the disk has free space again") \
     ROW(LOG_CLONE_PASSIVE, OTHER, "runs no jobs: it is a clone of the node at {address}") \
     ROW(LOG_CLONE_ACTIVE, OTHER, "took over the identity of the node it was cloned from, which is offline") \
@@ -106,10 +109,13 @@
         "upstream job {job:job} {state}[ at {ended:time}][, due {due:time}][ ({cause:reason})]") \
     ROW(HISTORY_ENDS, OTHER, \
         "the history of {job:job} ends at {until:time}: runs up to then were deleted {cause:reason}") \
-    ROW(PRUNED_BY_AGE, OTHER, "because of their age; raise `keep.for` to keep more") \
-    ROW(PRUNED_BY_COUNT, OTHER, "because of their number; raise `keep.runs` to keep more") \
+    ROW(PRUNED_BY_AGE, OTHER, \
+        "because of their age; raise `keep.for` to keep more, and `agent --keep-for` if it is set") \
+    ROW(PRUNED_BY_COUNT, OTHER, \
+        "because of their number; raise `keep.runs` to keep more, and `agent --keep-runs` if it is set") \
     ROW(PRUNED_BY_SIZE, OTHER, \
-        "because a node's database reached its size limit; lower `keep.runs` of frequent jobs to make room") \
+        "because a node's database reached its size limit; raise `agent --store-size`, or lower " \
+        "`keep.runs` of frequent jobs to make room") \
     ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time") \
     ROW(HISTORY_NOT_COPIED, OTHER, \
         "the history of {job:job} may be incomplete up to {until:time}: earlier runs were not copied to a " \
@@ -134,7 +140,8 @@
         "this is a clone of node {node} at {address} and runs no jobs; to make it a separate node, run " \
         "`katydid invite` on another node, then `katydid join --anew -` here") \
     ROW(FINDING_DISK_FULL, OTHER, \
-        "the disk is full: new job definitions are rejected; free some space in the node's directory") \
+        "the disk is full: new job definitions are rejected; free some space in the node's directory" \
+        "[, which needs {needed_kib:number} KiB free]") \
     ROW(FINDING_DISK_FAILED, OTHER, \
         "disk writes are failing: this node schedules no runs; replace the disk") \
     ROW(FINDING_RUNNER_FAILED, OTHER, \

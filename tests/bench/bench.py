@@ -1,7 +1,7 @@
 """The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
   bench.py [--rounds N] [--soak-minutes N] [PART]...
-  parts: runs late next heap queue waiting slots burst starts secrets memory table idle successor http outbound drain
+  parts: runs late next heap queue waiting slots flash burst starts secrets memory table idle successor http outbound drain
 
 Each round measures katydid and the baseline back to back, so that both see the same background load. The table
 shows both medians, and the median of the per-round ratios. No result causes a failure."""
@@ -22,6 +22,7 @@ os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
 import failover  # noqa: E402
+import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
 import membership  # noqa: E402
@@ -363,6 +364,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
+         "flash": flash.measure,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,

@@ -95,7 +95,7 @@ groups:
           summary: "The disk of {{ $labels.node }} is full or failing"
           next: "katydid status"
 
-      # The storage limit is a tenth of the disk, and at most 250 MiB.
+      # The storage limit is `agent --store-size`: by default about a tenth of the disk, and at most 250 MiB.
       - alert: KatydidDiskLow
         expr: min by (job, node) (katydid_disk_free_bytes < katydid_storage_limit_bytes / 2)
         for: 15m

@@ -14,6 +14,7 @@
 #include "node/io/store/store.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
+#include "node/os/disk_budget.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
 
@@ -98,6 +99,7 @@ static int make_store(const struct agent_dir *dir, const struct node_setup_recor
     if (!outcome)
         outcome = store_write_now(store, records->writes, records->count);
     store_close(store);
+    unlinkat(dir->runner, STORE_FILE STORE_REDO_SUFFIX, 0); // store_write_now leaves it empty
     // SQLite removes the WAL on close, so a leftover WAL means that the disk is full.
     bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0;
     return outcome == STORE_FULL || is_log_left ? -ENOSPC : outcome ? -EIO : 0;
@@ -115,8 +117,10 @@ static int move_to_net(const struct agent_dir *dir, const char *name)
 // the agent tries again later.
 static void make_reserves(const struct agent_dir *dir)
 {
-    if (reserve_file_make(dir->runner) && move_to_net(dir, RESERVE_FILE_NAME) == 0)
-        (void)reserve_file_make(dir->runner);
+    const struct disk_budget budget = disk_budget_of(dir->runner);
+    if (reserve_file_make(dir->runner, budget.store_reserve_bytes) &&
+        move_to_net(dir, RESERVE_FILE_NAME) == 0)
+        (void)reserve_file_make(dir->runner, budget.runner_reserve_bytes);
 }
 
 static int rename_if_exists(int directory, const char *from, const char *to)
@@ -128,13 +132,16 @@ static int rename_if_exists(int directory, const char *from, const char *to)
 // this directory, and the user may still want its run history.
 static int rename_old_store(int directory)
 {
-    char file[32], log[sizeof file + 4];
+    char file[32], log[sizeof file + 4], redo[sizeof file + sizeof STORE_REDO_SUFFIX];
     unsigned number = 0;
     do {
         snprintf(file, sizeof file, "former-%u.db", ++number);
         snprintf(log, sizeof log, "%s-wal", file);
     } while (file_exists(directory, file) || file_exists(directory, log));
     int error = rename_if_exists(directory, STORE_FILE, file);
+    snprintf(redo, sizeof redo, "%s" STORE_REDO_SUFFIX, file);
+    if (!error)
+        error = rename_if_exists(directory, STORE_FILE STORE_REDO_SUFFIX, redo);
     return error ? error : rename_if_exists(directory, STORE_FILE "-wal", log);
 }
 
@@ -165,7 +172,8 @@ int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup)
         unlinkat(dir->net, STORE_FILE, 0);
     if (error) {
         unlinkat(dir->net, SEEDS, 0);
-        return print_failure("%s: %s", dir->path, strerror(-error));
+        return print_failure("%s: %s%s", dir->path, strerror(-error),
+                             error == -ENOSPC ? "; a node needs at least 1 MiB" : "");
     }
     make_reserves(dir);
     return COMMAND_DONE;

@@ -36,7 +36,7 @@ static const char *refuse_record(const struct api *api, struct bytes record)
         (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_SECRET ||
          envelope.kind == ENVELOPE_EVENT || is_run_request(&envelope)))
         return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
-               "manual runs; free some space";
+               "manual runs; free some space (`katydid status` says how much)";
     return NULL;
 }
 
@@ -117,7 +117,9 @@ static const char *refuse_event(const struct api *api)
                "clock trust`";
     if (api->self->storage == EVENT_STORAGE_FAILED)
         return "this node's disk has failed";
-    return api->self->storage == EVENT_STORAGE_FULL ? "this node's disk is full; free some space" : NULL;
+    return api->self->storage == EVENT_STORAGE_FULL
+               ? "this node's disk is full; free some space (`katydid status` says how much)"
+               : NULL;
 }
 
 static bool read_event(const struct control_request *request, struct event_record *ret_event)

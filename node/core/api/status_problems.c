@@ -567,7 +567,8 @@ static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
     if (api->self->storage == EVENT_STORAGE_FULL)
-        add_problem(found, own, reason_make(REASON_FINDING_DISK_FULL));
+        add_problem(found, own,
+                    reason_make(REASON_FINDING_DISK_FULL, api->self->store_space.needed_bytes / 1024));
     if (api->self->storage == EVENT_STORAGE_FAILED)
         add_problem(found, own, reason_make(REASON_FINDING_DISK_FAILED));
     if (api->self->is_ready && !api->self->slots)

@@ -171,9 +171,16 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
     return job->row ? table_definition(&jobs->self->table, job->row) : NULL;
 }
 
+// Applies a limit of the agent (`--keep-for`, `--keep-runs`) to what a job asks for. A limit of 0 is not set.
+static uint64_t at_most(uint64_t wanted, uint64_t limit)
+{
+    return limit && limit < wanted ? limit : wanted;
+}
+
 static struct jobs_retention history_of_deleted(const struct jobs *jobs, const struct table_job *row)
 {
-    int64_t since_ms = clock_aging_ms(jobs->self) - DEFINITION_KEEP_MS_DEFAULT;
+    int64_t since_ms = clock_aging_ms(jobs->self) -
+                       (int64_t)at_most(DEFINITION_KEEP_MS_DEFAULT, jobs->self->retention.keep_ms);
     bool is_old =
         row && row->incarnation % 2 == 0 && table_job_deleted_ms(row, row->incarnation - 1) < since_ms;
     return (struct jobs_retention){.since_ms = is_old ? since_ms : 0};
@@ -187,6 +194,8 @@ struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name)
         return history_of_deleted(jobs, jobs_row(jobs, name));
     uint64_t keep_ms = definition->keep_ms ? definition->keep_ms : (uint64_t)DEFINITION_KEEP_MS_DEFAULT;
     uint32_t keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT;
+    keep_ms = at_most(keep_ms, jobs->self->retention.keep_ms);
+    keep_runs = (uint32_t)at_most(keep_runs, jobs->self->retention.keep_runs);
     return (struct jobs_retention){.since_ms = clock_aging_ms(jobs->self) - (int64_t)keep_ms,
                                    .keep_runs = keep_runs,
                                    .drop_runs = keep_runs + MIN_OF(keep_runs / 4, UINT32_MAX - keep_runs)};

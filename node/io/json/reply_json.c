@@ -57,6 +57,10 @@ static void describe_status(struct object out, const void *item)
     object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), status->confined);
     object_text(out, "confinement_missing", status->confinement_missing);
     object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), status->storage);
+    object_count(out, "storage_max_bytes", status->storage_max_bytes);
+    object_time(out, "history_dropped", status->history_dropped_ms);
+    object_count_if(out, "keep_for_ms", status->keep_ms > 0, status->keep_ms);
+    object_count_if(out, "keep_runs", status->keep_runs > 0, status->keep_runs);
     object_count(out, "generation", status->generation);
     object_count(out, "up_ms", status->up_ms);
     object_count(out, "authority_number", status->authority_number);

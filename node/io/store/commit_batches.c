@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/io/store/row_writer.h"
+#include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 
 static void set_state(struct commit *commit, enum event_storage state)
@@ -54,17 +54,28 @@ static int plan_retention(struct commit *commit, const struct effect_write *writ
     return outcome;
 }
 
+// Ends a batch. The commit is deferred only while the disk has space for it.
+static int end_batch(struct commit *commit, int outcome)
+{
+    const bool may_defer = commit->state == EVENT_STORAGE_OK &&
+                           disk_budget_free_bytes(commit->directory) >= commit->budget.transaction_bytes;
+    return transaction_end(&commit->transaction, outcome, may_defer);
+}
+
 static int perform_all(struct commit *commit, const struct request_list *writes)
 {
-    int outcome = database_begin(commit->database);
-    if (outcome)
-        return outcome;
-    for (const struct request *request = writes->first; request && !outcome; request = request->next)
+    const struct request *request = writes->first;
+    while (request && request->is_refused)
+        request = request->next;
+    if (!request) // refusals must not wait for space to commit earlier batches
+        return 0;
+    int outcome = transaction_begin(&commit->transaction);
+    for (; request && !outcome; request = request->next)
         if (!request->is_refused)
             outcome = request->write.kind == EFFECT_WRITE_RETAIN
                           ? plan_retention(commit, &request->write)
-                          : writer_perform(commit->database, &request->write);
-    return database_end(commit->database, outcome);
+                          : transaction_write(&commit->transaction, &request->write);
+    return end_batch(commit, outcome);
 }
 
 static void count_writes(struct commit *commit, struct request_list *writes)
@@ -92,12 +103,21 @@ static void acknowledge(struct commit *commit, const struct request_list *writes
         emit_stored(commit, ticket, false);
 }
 
-// Checkpoints the WAL when due. On a full disk this happens sooner, because the WAL grows faster than the
-// database and a checkpoint needs space too.
+// Checkpoints the WAL after a commit if it is long, or if a later checkpoint might not fit in the space of
+// the reserve file. The WAL keeps its space for reuse, unless it is over its budget or the disk is nearly
+// full.
 static int limit_wal(struct commit *commit)
 {
-    bool is_long = commit->database->log_pages >= COMMIT_FULL_PAGES;
-    return database_checkpoint(commit->database, commit->state == EVENT_STORAGE_FULL && is_long);
+    const struct disk_budget *budget = &commit->budget;
+    const uint64_t wal_bytes = (uint64_t)commit->database->log_pages * DATABASE_PAGE_SIZE;
+    if (database_in_transaction(commit->database))
+        return 0;
+    if (commit->state == EVENT_STORAGE_FULL ||
+        disk_budget_free_bytes(commit->directory) < budget->transaction_bytes)
+        return wal_bytes >= budget->transaction_bytes / 4 ? database_checkpoint(commit->database, true) : 0;
+    if (wal_bytes < budget->wal_bytes && database_growth_bytes(commit->database) < budget->transaction_bytes)
+        return 0;
+    return database_checkpoint(commit->database, wal_bytes > budget->wal_bytes + budget->transaction_bytes);
 }
 
 static int commit_part(struct commit *commit, struct request_list *writes)
@@ -111,10 +131,10 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     return limit_wal(commit);
 }
 
-static void split_off(struct request_list *writes, struct request_list *part)
+// Moves about `size_bytes` of writes to `part`, and any that must be atomic with them.
+static void split_off(struct request_list *writes, uint64_t size_bytes, struct request_list *part)
 {
-    for (size_t bytes = 0;
-         writes->first && (bytes < COMMIT_PART_BYTES || writes->first->write.joins_previous);) {
+    for (size_t bytes = 0; writes->first && (bytes < size_bytes || writes->first->write.joins_previous);) {
         struct request *request = request_pop(writes);
         bytes += request->size_bytes;
         request_add(part, request);
@@ -128,7 +148,7 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
     int outcome = 0;
     while (writes->first && !outcome) {
         struct request_list part = {0};
-        split_off(writes, &part);
+        split_off(writes, commit->budget.transaction_bytes / 8, &part);
         outcome = commit_part(commit, &part);
         request_move(writes, &part);
         *writes = part;
@@ -170,17 +190,6 @@ static void defer_writes(struct commit *commit, struct request_list *writes)
     request_move(writes, &commit->waiting);
 }
 
-void commit_batch(struct commit *commit, struct request_list *writes)
-{
-    if (commit->state == EVENT_STORAGE_OK)
-        check(commit, commit_writes(commit, writes));
-    if (commit->state == EVENT_STORAGE_FULL) {
-        defer_writes(commit, writes);
-        commit_retry(commit);
-    }
-    discard_all(commit, writes);
-}
-
 static int commit_waiting(struct commit *commit)
 {
     int outcome = commit_writes(commit, &commit->waiting);
@@ -190,34 +199,119 @@ static int commit_waiting(struct commit *commit)
     return outcome ? outcome : commit_writes(commit, &commit->waiting);
 }
 
-void commit_retry(struct commit *commit)
+static int allocate_files(struct commit *commit)
 {
-    if (commit->state != EVENT_STORAGE_FULL)
-        return;
+    if (!reserve_file_make(commit->directory, commit->budget.store_reserve_bytes))
+        return STORE_FULL;
+    return redo_log_allocate(&commit->transaction.log, commit->budget.redo_log_bytes);
+}
+
+static void retry(struct commit *commit)
+{
     int outcome = commit_waiting(commit);
-    if (outcome && outcome != STORE_FULL)
-        commit_fail(commit);
-    else if (!outcome && reserve_file_make(commit->directory))
+    if (!outcome)
+        outcome = allocate_files(commit);
+    if (!outcome)
         set_state(commit, EVENT_STORAGE_OK);
+    check(commit, outcome);
+}
+
+void commit_batch(struct commit *commit, struct request_list *writes)
+{
+    // Writes into the space that the WAL and the redo log already have would hide a full disk for a while.
+    if (commit->state == EVENT_STORAGE_OK &&
+        disk_budget_free_bytes(commit->directory) < commit->budget.transaction_bytes / 4)
+        enter_full(commit);
+    if (commit->state == EVENT_STORAGE_OK)
+        check(commit, commit_writes(commit, writes));
+    if (commit->state == EVENT_STORAGE_FULL) {
+        defer_writes(commit, writes);
+        retry(commit);
+    }
+    discard_all(commit, writes);
+}
+
+uint64_t commit_deadline_ms(const struct commit *commit)
+{
+    if (commit->state == EVENT_STORAGE_FULL)
+        return clock_now_ms() + COMMIT_RETRY_MS;
+    return commit->state == EVENT_STORAGE_OK ? transaction_deadline_ms(&commit->transaction) : UINT64_MAX;
+}
+
+void commit_tick(struct commit *commit)
+{
+    if (commit->state == EVENT_STORAGE_FULL) {
+        retry(commit);
+    } else if (clock_now_ms() >= commit_deadline_ms(commit)) {
+        int outcome = transaction_commit(&commit->transaction);
+        check(commit, outcome ? outcome : limit_wal(commit));
+    }
+}
+
+// Returns the size limit of the database. It is below the budget if other files leave too little space, so
+// that the node does not fill the disk itself; but it is not lowered below the size that the database has. A
+// third of the space stays free, because deleting history first writes the changed pages to the WAL.
+static uint64_t size_limit_bytes(struct commit *commit)
+{
+    int64_t pages = 0;
+    if (database_number(commit->database, "PRAGMA page_count", NULL, &pages))
+        return commit->budget.database_bytes;
+    const uint64_t size = (uint64_t)pages * DATABASE_PAGE_SIZE;
+    const uint64_t space = size + disk_budget_free_bytes(commit->directory);
+    const uint64_t usable = (space - MIN_OF(space, commit->budget.store_reserve_bytes)) / 3 * 2;
+    const uint64_t least = MAX_OF(size, (uint64_t)DISK_BUDGET_DATABASE_MIN_BYTES);
+    const uint64_t limit = MAX_OF(usable, least);
+    return MIN_OF(limit, commit->budget.database_bytes);
+}
+
+// Sends EVENT_STORE_SPACE if a value has changed.
+static int report_space(struct commit *commit, uint64_t size_max_bytes)
+{
+    struct event_store_space space = {.size_max_bytes = size_max_bytes,
+                                      .needed_bytes =
+                                          reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
+    int outcome;
+    sqlite3_stmt *statement =
+        database_prepare(commit->database, "SELECT dropped, dropped_at FROM state", NULL);
+    while (database_next(commit->database, statement, &outcome)) {
+        space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
+        space.dropped_ms = sqlite3_column_int64(statement, 1);
+    }
+    if (space.size_max_bytes != commit->space.size_max_bytes ||
+        space.dropped_count != commit->space.dropped_count)
+        reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
+    commit->space = space;
+    return outcome;
 }
 
 void commit_start(struct commit *commit)
 {
-    if (!reserve_file_make(commit->directory))
-        enter_full(commit);
+    int outcome = transaction_restore(&commit->transaction);
+    if (!outcome)
+        outcome = report_space(commit, size_limit_bytes(commit));
+    check(commit, outcome ? outcome : allocate_files(commit));
 }
 
 void commit_sweep(struct commit *commit)
 {
     bool is_due = commit->unswept >= COMMIT_SWEEP_COUNT ||
-                  commit->unswept_bytes >= commit->size_max_bytes / COMMIT_SWEEP_PART;
+                  commit->unswept_bytes >= commit->space.size_max_bytes / COMMIT_SWEEP_PART;
     if (commit->state != EVENT_STORAGE_OK || !is_due)
         return;
+    const uint64_t size_max_bytes = size_limit_bytes(commit);
     uint64_t dropped = 0;
     commit->unswept = 0;
     commit->unswept_bytes = 0;
-    check(commit, prune_sweep(commit->database, commit->size_max_bytes, &dropped));
-    atomic_fetch_add(&commit->dropped, dropped);
+    int outcome = transaction_begin(&commit->transaction);
+    if (!outcome)
+        outcome = prune_sweep(commit->database, size_max_bytes, &dropped);
+    if (!outcome && dropped)
+        outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
+                               SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
+    outcome = dropped ? transaction_end(&commit->transaction, outcome, false) : end_batch(commit, outcome);
+    if (!outcome)
+        outcome = report_space(commit, size_max_bytes);
+    check(commit, outcome ? outcome : limit_wal(commit));
 }
 
 bool commit_has_tasks(const struct commit *commit)
@@ -232,14 +326,23 @@ void commit_retain(struct commit *commit)
     if (!commit->task_count || commit->state == EVENT_STORAGE_FAILED)
         return;
     struct prune_task *last = &commit->tasks[commit->task_count - 1];
-    if (prune_is_done(last))
+    if (prune_is_done(last)) {
         commit->task_count--;
-    else
-        check(commit, prune_step(commit->database, last));
+        return;
+    }
+    struct prune_task after = *last;
+    int outcome = transaction_begin(&commit->transaction);
+    outcome = end_batch(commit, outcome ? outcome : prune_step(commit->database, &after));
+    if (!outcome)
+        *last = after;
+    check(commit, outcome ? outcome : limit_wal(commit));
 }
 
 void commit_deinit(struct commit *commit)
 {
+    if (commit->state != EVENT_STORAGE_FAILED)
+        (void)!transaction_commit(&commit->transaction); // after a failure, the redo log still has the writes
+    transaction_close(&commit->transaction);
     request_drop_all(&commit->waiting);
     free(commit->tasks);
 }

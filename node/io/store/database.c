@@ -55,14 +55,16 @@ static int on_wal_commit(void *context, sqlite3 *connection, const char *name, i
 
 // Configures the connection. Exclusive locking must precede any read, so that the WAL index is in process
 // memory and not a shared file. Page size and vacuum mode are set only on a new file, because setting them
-// writes and would fail on a full disk.
+// writes and would fail on a full disk. Changed pages spill to the WAL only far beyond the size of a
+// transaction that stays open (transaction.h), so that neither a query nor a recovery needs disk space.
 static int set_up(struct database *database)
 {
     char text[512];
     int64_t pages = 0;
-    int outcome = database_execute(database, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;"
-                                             "PRAGMA mmap_size = 0; PRAGMA cache_size = -1024;"
-                                             "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
+    int outcome = database_execute(
+        database, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;"
+                  "PRAGMA mmap_size = 0; PRAGMA cache_size = -1152; PRAGMA cache_spill = 2000;"
+                  "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
     if (!outcome)
         outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome && !pages) {
@@ -70,11 +72,10 @@ static int set_up(struct database *database)
                  DATABASE_PAGE_SIZE);
         outcome = database_execute(database, text);
     }
-    snprintf(text, sizeof text,
-             "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = %d;"
-             "PRAGMA wal_autocheckpoint = 0",
-             DATABASE_JOURNAL_SIZE_MAX);
-    return outcome ? outcome : database_execute(database, text);
+    if (outcome)
+        return outcome;
+    return database_execute(
+        database, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0");
 }
 
 // Runs an integrity check on databases up to 8 MiB, so that corruption is detected at startup.
@@ -98,10 +99,7 @@ static int check(struct database *database)
 
 int database_open(struct database *database, const char *path, const struct store_options *options)
 {
-    *database = (struct database){
-        .checkpoint_pages =
-            options->checkpoint_pages ? (int)options->checkpoint_pages : DATABASE_CHECKPOINT_PAGES,
-    };
+    *database = (struct database){0};
     // Disable memory statistics, which take a lock per allocation. After the first open this call fails
     // harmlessly.
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
@@ -236,7 +234,8 @@ static void rollback(struct database *database)
 {
     for (size_t i = 0; i < database->prepared_count; i++)
         sqlite3_reset(database->prepared[i].statement);
-    if (sqlite3_get_autocommit(database->connection))
+    digests_forget_all(&database->digests);
+    if (!database_in_transaction(database))
         return;
     int outcome = database_run(database, "ROLLBACK", NULL);
     (void)outcome; // a failed rollback is ignored here, because the next BEGIN reports the problem
@@ -251,10 +250,42 @@ int database_end(struct database *database, int outcome)
     return outcome;
 }
 
+bool database_in_transaction(const struct database *database)
+{
+    return !sqlite3_get_autocommit(database->connection);
+}
+
+static uint64_t cache_bytes(const struct database *database)
+{
+    int used = 0, highest = 0;
+    sqlite3_db_status(database->connection, SQLITE_DBSTATUS_CACHE_USED, &used, &highest, 0);
+    return (uint64_t)used;
+}
+
+bool database_changes_exceed(struct database *database, uint64_t size_bytes)
+{
+    // SQLite does not count changed pages, but they are what remains after the others are released.
+    if (cache_bytes(database) > size_bytes)
+        sqlite3_db_release_memory(database->connection);
+    return cache_bytes(database) > size_bytes;
+}
+
+uint64_t database_growth_bytes(struct database *database)
+{
+    sqlite3_file *file = NULL;
+    sqlite3_int64 file_bytes = 0;
+    int64_t pages = 0;
+    if (database_number(database, "PRAGMA page_count", NULL, &pages) ||
+        sqlite3_file_control(database->connection, NULL, SQLITE_FCNTL_FILE_POINTER, (void *)&file) ||
+        file->pMethods->xFileSize(file, &file_bytes))
+        return UINT64_MAX;
+    return (uint64_t)MAX_OF(pages * DATABASE_PAGE_SIZE - file_bytes, 0);
+}
+
 int database_checkpoint(struct database *database, bool truncate)
 {
-    if (!truncate && database->log_pages < database->checkpoint_pages)
-        return 0;
+    if (database_in_transaction(database))
+        rollback(database);
     int mode = truncate ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE;
     int result = sqlite3_wal_checkpoint_v2(database->connection, NULL, mode, NULL, NULL);
     int outcome = database_outcome(database, result);

@@ -11,16 +11,8 @@
 #include "node/io/store/sql_bind_values.h"
 #include "node/io/store/store.h"
 
-// Small pages reduce flash wear. Measured with 200 jobs and two commits per run, each run writes about 40 KB
-// with 1 KiB pages, 60 KB with 2 KiB and 100 KB with 4 KiB.
-enum {
-    DATABASE_PAGE_SIZE = 1024,
-    // WAL length, in pages, that triggers a checkpoint. On a full disk, a checkpoint can use only the space
-    // freed by deleting the reserve file, so this many pages plus one transaction (commit_batches.h) must fit
-    // in that space.
-    DATABASE_CHECKPOINT_PAGES = 800,
-    DATABASE_JOURNAL_SIZE_MAX = 1024 * 1024,
-};
+// Small pages reduce flash wear, because a commit writes every changed page in full.
+enum { DATABASE_PAGE_SIZE = 1024 };
 
 struct database_statement {
     const char *sql;
@@ -33,8 +25,7 @@ struct database {
     sqlite3 *connection;                 // owned
     struct database_statement *prepared; // owned; in order of first use
     size_t prepared_count, prepared_capacity;
-    int log_pages; // WAL length after the last commit
-    int checkpoint_pages;
+    int log_pages;     // WAL length after the last commit
     int prepare_error; // error of the last failed prepare
     struct digests digests;
     struct quota quota;
@@ -69,9 +60,14 @@ int database_number(struct database *database, const char *sql, const struct sql
 int database_begin(struct database *database) WARN_UNUSED;
 // Commits the transaction if `outcome` is 0, otherwise rolls it back. Returns the final outcome.
 int database_end(struct database *database, int outcome) WARN_UNUSED;
-// Checkpoints the WAL if it has reached the threshold. With `truncate`, always checkpoints and truncates the
-// WAL file.
+bool database_in_transaction(const struct database *database);
+// Returns true if the pages that the transaction has changed take more than `size_bytes` of memory. May empty
+// the cache of unchanged pages.
+bool database_changes_exceed(struct database *database, uint64_t size_bytes);
+// Copies the WAL into the database file, and with `truncate` frees its space. Rolls back an open transaction.
 int database_checkpoint(struct database *database, bool truncate) WARN_UNUSED;
+// Returns by how much a checkpoint would enlarge the database file.
+uint64_t database_growth_bytes(struct database *database);
 
 // Returns a blob column of the current row. The bytes are valid until the statement is stepped or reset.
 struct bytes database_column_bytes(sqlite3_stmt *statement, int index);

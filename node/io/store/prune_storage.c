@@ -2,17 +2,15 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/statvfs.h>
 
 #include "node/io/store/row_writer.h"
 #include "node/io/store/series.h"
 
 enum {
-    BATCH_COUNT = 128, // due times deleted per batch
+    BATCH_COUNT = 128,             // most due times deleted per batch
+    BATCH_SHARE_BYTES = 16 * 1024, // a small database loses one due time per batch for this much of its size
+    EVENT_LOG_SHARE_BYTES = 2048,  // the event log has at most one entry for this much of the size limit
     BATCH_ITEM_COUNT = 500,
-    BATCH_SEGMENT_COUNT = 16, // output segments deleted per batch: about 256 KiB
-    // At the size limit, histories with more items than this (about 100 runs) are shortened before the others
-    LONG_ITEM_COUNT = 256,
 };
 
 // The SQL condition ENDED below is true if ledger item `i` is not a claim (the assignment of a run to a
@@ -162,7 +160,7 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
 
 // Deletes one batch of old history. Enlarges the batch if it would otherwise end inside a record that covers
 // many due times.
-static int step(struct database *database, struct prune_task *task)
+int prune_step(struct database *database, struct prune_task *task)
 {
     static const char batch[] =
         "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
@@ -185,18 +183,6 @@ static int step(struct database *database, struct prune_task *task)
                          task->limit);
     if (!outcome)
         task->from_ms = end_ms;
-    return outcome;
-}
-
-int prune_step(struct database *database, struct prune_task *task)
-{
-    struct prune_task after = *task;
-    int outcome = database_begin(database);
-    if (outcome)
-        return outcome;
-    outcome = database_end(database, step(database, &after));
-    if (!outcome)
-        *task = after;
     return outcome;
 }
 
@@ -231,7 +217,7 @@ static int find_largest(struct database *database, const char *sql, struct share
 
 // Deletes the oldest output of the jobs with the most output, so that a verbose job does not displace quiet
 // ones. Deletes an eighth at a time, because finding those jobs scans all segments.
-static int drop_oldest_output(struct database *database, size_t *ret_count)
+static int drop_oldest_output(struct database *database, int64_t count_min, size_t *ret_count)
 {
     static const char largest[] =
         "SELECT " JOB_OF_SEGMENT
@@ -246,7 +232,7 @@ static int drop_oldest_output(struct database *database, size_t *ret_count)
         size_t count = 0;
         outcome = drop_segments(database, oldest,
                                 SQL_VALUES(share->job[0] ? SQL_TEXT(share->job) : SQL_NULL,
-                                           SQL_NUMBER(MAX_OF(share->count / 8, BATCH_SEGMENT_COUNT))),
+                                           SQL_NUMBER(MAX_OF(share->count / 8, count_min))),
                                 &count);
         *ret_count += count;
     }
@@ -266,7 +252,7 @@ static int shorten(struct database *database, const struct share *share, size_t 
         outcome = prune_plan(database, share->job, before_ms, 0, &task);
     task.limit = HISTORY_BY_SIZE;
     while (!outcome && !prune_is_done(&task))
-        outcome = step(database, &task);
+        outcome = prune_step(database, &task);
     if (!outcome)
         outcome = database_number(database, "SELECT COUNT(*) FROM item WHERE job = ?1",
                                   SQL_VALUES(SQL_TEXT(share->job)), &left);
@@ -274,27 +260,28 @@ static int shorten(struct database *database, const struct share *share, size_t 
     return outcome;
 }
 
-// Shortens the longest histories, so that a frequent job does not displace the runs of a daily one.
-static int shorten_longest(struct database *database, size_t *ret_count)
+// Shortens the longest histories that have more than `long_count` items, so that a frequent job does not
+// displace the runs of a daily one.
+static int shorten_longest(struct database *database, int64_t long_count, size_t *ret_count)
 {
     static const char largest[] =
         "SELECT job, COUNT(*), COUNT(*) AS items FROM item GROUP BY job ORDER BY items DESC";
     struct shares shares = {0};
     int outcome = find_largest(database, largest, &shares);
-    for (size_t i = 0; !outcome && i < shares.count && shares.items[i].count > LONG_ITEM_COUNT; i++)
+    for (size_t i = 0; !outcome && i < shares.count && shares.items[i].count > long_count; i++)
         outcome = shorten(database, &shares.items[i], ret_count);
     free(shares.items);
     return outcome;
 }
 
-static int drop_oldest_items(struct database *database, size_t *ret_count)
+static int drop_oldest_items(struct database *database, int64_t count_max, size_t *ret_count)
 {
     static const char sql[] =
         "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
-    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(BATCH_COUNT)));
+    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(count_max)));
     while (count < BATCH_COUNT && database_next(database, statement, &outcome))
         series_read(statement, &listed[count++]);
     sqlite3_reset(statement);
@@ -325,17 +312,18 @@ static int enforce_size_limit(struct database *database, uint64_t size_max_bytes
     int outcome = used_bytes(database, &used, &unused);
     if (outcome || used <= size_max_bytes / 8 * 7)
         return outcome;
+    const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
     while (!outcome && used > size_max_bytes / 4 * 3) {
         size_t count = 0;
         int64_t output_bytes = 0;
         outcome = database_number(database, output, NULL, &output_bytes);
         // Output goes first only if it is what fills the database.
         if (!outcome && (uint64_t)output_bytes < used / 3)
-            outcome = shorten_longest(database, &count);
+            outcome = shorten_longest(database, 2 * batch_count, &count);
         if (!outcome && !count)
-            outcome = drop_oldest_output(database, &count);
+            outcome = drop_oldest_output(database, (batch_count + 7) / 8, &count);
         if (!outcome && !count)
-            outcome = drop_oldest_items(database, &count);
+            outcome = drop_oldest_items(database, batch_count, &count);
         if (outcome || !count)
             break;
         *dropped += count;
@@ -363,7 +351,7 @@ static int shrink(struct database *database)
     " AS p WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = p.job) AND NOT EXISTS (SELECT 1 FROM cursor "    \
     "WHERE job = p.job) AND last < (SELECT MIN(last) FROM item) - 365 * 86400000"
 
-static int drop_obsolete(struct database *database)
+static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
 {
     static const char cursors[] =
         "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
@@ -378,25 +366,17 @@ static int drop_obsolete(struct database *database)
         outcome = database_run(database, "DELETE FROM omitted" OF_FORGOTTEN_JOBS, NULL);
     if (outcome)
         return outcome;
-    return database_run(database, event_log,
-                        SQL_VALUES(SQL_NUMBER(PRUNE_EVENT_LOG_COUNT_MAX), SQL_NUMBER(age)));
+    const uint64_t count_max =
+        MIN_OF(size_max_bytes / EVENT_LOG_SHARE_BYTES, (uint64_t)PRUNE_EVENT_LOG_COUNT_MAX);
+    return database_run(database, event_log, SQL_VALUES(SQL_NUMBER(count_max), SQL_NUMBER(age)));
 }
 
 int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
 {
-    uint64_t count = 0;
-    int outcome = database_begin(database);
-    if (outcome)
-        return outcome;
-    outcome = drop_obsolete(database);
+    int outcome = drop_obsolete(database, size_max_bytes);
     if (!outcome)
-        outcome = enforce_size_limit(database, size_max_bytes, &count);
-    if (!outcome)
-        outcome = shrink(database);
-    outcome = database_end(database, outcome);
-    if (!outcome)
-        *dropped += count;
-    return outcome;
+        outcome = enforce_size_limit(database, size_max_bytes, dropped);
+    return outcome ? outcome : shrink(database);
 }
 
 int prune_find_end(struct database *database, const char *job, struct history_end *ret_end)
@@ -416,17 +396,4 @@ int prune_find_end(struct database *database, const char *job, struct history_en
     if (!outcome)
         *ret_end = end;
     return outcome;
-}
-
-uint64_t prune_size_default(int directory)
-{
-    // OTHERS_MIB is the disk space left for the agent's other files: the WAL, two reserve files, and the
-    // runner's journal and rollback guard.
-    enum { SIZE_MAX_MIB = 256, SIZE_MIN_MIB = 2, OTHERS_MIB = 6 };
-    const uint64_t mib = 1024 * 1024;
-    struct statvfs disk;
-    uint64_t total = SIZE_MAX_MIB * mib;
-    if (fstatvfs(directory, &disk) == 0)
-        total = MIN_OF(total, (uint64_t)disk.f_blocks * disk.f_frsize / 10);
-    return MAX_OF(total, (SIZE_MIN_MIB + OTHERS_MIB) * mib) - OTHERS_MIB * mib;
 }

@@ -4,6 +4,7 @@
 // A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
 // History is therefore deleted by due time, together with all items that cover that time. The newest deleted
 // due time is recorded, so that queries can report it and anti-entropy does not fetch older records again.
+// The functions work inside the caller's transaction.
 #ifndef NODE_IO_STORE_PRUNE_STORAGE_H
 #define NODE_IO_STORE_PRUNE_STORAGE_H
 
@@ -26,21 +27,17 @@ struct prune_task {
 // before `before_ms` or are not among the newest `keep_runs` (0 for no count limit).
 int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
                struct prune_task *ret_task) WARN_UNUSED;
-// Deletes the task's oldest batch in its own transaction, so that a long backlog neither delays other writes
+// Deletes the task's oldest batch, so that a long backlog neither delays other writes
 // nor grows the WAL.
 int prune_step(struct database *database, struct prune_task *task) WARN_UNUSED;
 bool prune_is_done(const struct prune_task *task);
 
-// Deletes superseded cursor records and old event-log entries, in its own transaction. If the database is
+// Deletes superseded cursor records and old event-log entries. If the database is
 // near `size_max_bytes`, also deletes the oldest output of the jobs with the most output and the oldest due
 // times of the jobs with the longest history, and adds their number to `*dropped`.
 int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
 
 // Reads where the history of `job` ends. For "", reads the latest end of any job.
 int prune_find_end(struct database *database, const char *job, struct history_end *ret_end) WARN_UNUSED;
-
-// Returns the default database size limit: min(256 MiB, a tenth of the disk) minus space for the agent's
-// other files, but at least 2 MiB.
-uint64_t prune_size_default(int directory);
 
 #endif

@@ -11,10 +11,13 @@ static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
 
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 
-enum { VERSION = 9 };
+enum { VERSION = 10 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
+
+    "CREATE TABLE state (salt BLOB, dropped INTEGER NOT NULL, dropped_at INTEGER NOT NULL);"
+    "INSERT INTO state VALUES (NULL, 0, 0);"
 
     // The unique index starts with the stamp. Ids are hashes, so with an index on ids alone each new record
     // would dirty a different page.

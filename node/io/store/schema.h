@@ -12,6 +12,7 @@
 //     segment     index from a run's output segments to ledger records
 //     event_log   the event log, shown by `katydid why`
 //     meta        small key-value pairs
+//     state       one row: the salt of the redo log, and how much was deleted for lack of space and when
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 

@@ -11,7 +11,6 @@
 #include "node/io/store/boot_generation.h"
 #include "node/io/store/commit_batches.h"
 #include "node/io/store/query_lookup.h"
-#include "node/io/store/row_writer.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/idle_memory.h"
@@ -37,9 +36,23 @@ struct store {
 
     struct request_list
         scans; // owned; queries that read a job's whole history; used only by the store thread
-    // Number of times that memory was released since the last activity; used only by the store thread
+    // Number of times that memory was released since the last activity, and when to do so next; used only by
+    // the store thread
     size_t trim_count;
+    uint64_t trim_ms;
 };
+
+static struct disk_budget budget_of(int directory, const struct store_options *options)
+{
+    struct disk_budget budget = disk_budget_of(directory);
+    if (options->size_max_bytes)
+        budget.database_bytes = options->size_max_bytes;
+    if (options->checkpoint_pages)
+        budget.wal_bytes = (uint64_t)options->checkpoint_pages * DATABASE_PAGE_SIZE;
+    if (options->redo_log_bytes)
+        budget.redo_log_bytes = options->redo_log_bytes;
+    return budget;
+}
 
 int store_open(const char *path, const struct store_options *options, struct store **ret_store)
 {
@@ -48,11 +61,18 @@ int store_open(const char *path, const struct store_options *options, struct sto
     if (directory < 0)
         return STORE_FAILED;
     struct store *store = base_alloc(1, sizeof *store);
+    struct commit *commit = &store->commit;
+    commit->budget = budget_of(directory, options);
+    commit->transaction.log.fd = -1;
     int outcome = database_open(&store->database, path, options);
+    if (!outcome)
+        outcome =
+            transaction_open(&commit->transaction, &store->database, path, commit->budget.transaction_bytes);
     // Sync the directory so that a new file survives a crash; SQLite syncs only the file.
     if (!outcome && fsync(directory))
         outcome = STORE_FAILED;
     if (outcome) {
+        transaction_close(&commit->transaction);
         database_deinit(&store->database);
         close(directory);
         free(store);
@@ -65,8 +85,6 @@ int store_open(const char *path, const struct store_options *options, struct sto
     store->commit.database = &store->database;
     store->commit.replies = &store->replies;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
-    store->commit.size_max_bytes =
-        options->size_max_bytes ? options->size_max_bytes : prune_size_default(directory);
     *ret_store = store;
     return 0;
 }
@@ -87,7 +105,8 @@ void store_explain(int outcome, const char *path, char *out, size_t size)
         snprintf(out, size, "%s is in use by another process: stop it first", path);
     else if (outcome == STORE_FULL)
         snprintf(out, size,
-                 "the disk holding %s is full: free some space; no jobs start on this node until then, and "
+                 "the disk holding %s is full: a node needs at least 1 MiB; no jobs start on this node until "
+                 "there is space, and "
                  "the agent keeps retrying",
                  path);
     else
@@ -97,12 +116,11 @@ void store_explain(int outcome, const char *path, char *out, size_t size)
 
 static int write_once(struct store *store, const struct effect_write *writes, size_t count)
 {
-    int outcome = database_begin(&store->database);
-    if (outcome)
-        return outcome;
+    struct transaction *transaction = &store->commit.transaction;
+    int outcome = transaction_begin(transaction);
     for (size_t i = 0; i < count && !outcome; i++)
-        outcome = writer_perform(&store->database, &writes[i]);
-    return database_end(&store->database, outcome);
+        outcome = transaction_write(transaction, &writes[i]);
+    return transaction_end(transaction, outcome, false);
 }
 
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count)
@@ -121,7 +139,9 @@ int store_write_now(struct store *store, const struct effect_write *writes, size
 int store_find_meta(struct store *store, const char *key, struct buffer *out)
 {
     assert(!store->has_thread);
-    int outcome;
+    int outcome = transaction_restore(&store->commit.transaction);
+    if (outcome)
+        return outcome;
     sqlite3_stmt *statement = database_prepare(&store->database, "SELECT value FROM meta WHERE key = ?1",
                                                SQL_VALUES(SQL_TEXT(key)));
     if (!database_next(&store->database, statement, &outcome))
@@ -186,7 +206,7 @@ static void report_space(struct store *store, const struct result_set_sink *sink
         fstatvfs(store->directory, &disk))
         return;
     buffer_add_u64(&list, (uint64_t)pages * DATABASE_PAGE_SIZE);
-    buffer_add_u64(&list, store->commit.size_max_bytes);
+    buffer_add_u64(&list, store->commit.space.size_max_bytes);
     buffer_add_u64(&list, (uint64_t)disk.f_bavail * disk.f_frsize);
     (void)sink->on_row(sink->context,
                        &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)}, NULL);
@@ -198,9 +218,11 @@ static void answer(struct store *store, const struct effect_query *query)
     struct listener listener = {.store = store, .query = query ? query->query : 0};
     struct result_set_sink sink = {.on_row = deliver_row, .context = &listener};
     struct event done = {.kind = EVENT_ROWS_DONE, .is.rows_done.query = listener.query};
+    int outcome = transaction_restore(&store->commit.transaction);
     if (query && query->kind == EFFECT_QUERY_SPACE)
         report_space(store, &sink);
-    int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
+    if (!outcome)
+        outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;
     reply_queue_add(&store->replies, &done);
@@ -208,35 +230,36 @@ static void answer(struct store *store, const struct effect_query *query)
         commit_fail(&store->commit);
 }
 
-static uint64_t idle_timeout_ns(const struct store *store)
+static void plan_trim(struct store *store, size_t count)
 {
-    uint64_t ms = 3600000; // wait an hour, unless one of the cases below needs an earlier wake-up
-    if (store->commit.state == EVENT_STORAGE_FULL)
-        ms = 1000;
-    else if (store->trim_count < COUNT_OF(trim_after_ms))
-        ms = trim_after_ms[store->trim_count];
-    return ms * 1000000u;
+    store->trim_count = count;
+    store->trim_ms = count < COUNT_OF(trim_after_ms) ? clock_now_ms() + trim_after_ms[count] : UINT64_MAX;
 }
 
 // Releases the page cache and free heap memory while the store is idle.
 static void trim_memory(struct store *store)
 {
-    if (store->trim_count == COUNT_OF(trim_after_ms) || store->commit.state != EVENT_STORAGE_OK)
-        return;
     database_trim(&store->database);
     memory_trim();
-    store->trim_count++;
+    plan_trim(store, store->trim_count + 1);
 }
 
 // Waits for work or a timeout and takes the queued requests. Returns false once the store is closing and the
 // queues are empty.
 static bool wait_for_work(struct store *store, struct request_list *writes, struct request_list *queries)
 {
+    const uint64_t commit_ms = commit_deadline_ms(&store->commit);
+    const uint64_t deadline_ms = MIN_OF(commit_ms, store->trim_ms);
     uv_mutex_lock(&store->lock);
     while (!store->closing && !store->writes.first && !store->queries.first && !store->scans.first &&
            !commit_has_tasks(&store->commit)) {
-        if (uv_cond_timedwait(&store->has_work, &store->lock, idle_timeout_ns(store)) == UV_ETIMEDOUT)
+        const uint64_t now_ms = clock_now_ms();
+        if (now_ms >= deadline_ms)
             break;
+        if (deadline_ms == UINT64_MAX)
+            uv_cond_wait(&store->has_work, &store->lock);
+        else
+            (void)uv_cond_timedwait(&store->has_work, &store->lock, (deadline_ms - now_ms) * 1000000u);
     }
     request_move(&store->writes, writes);
     request_move(&store->queries, queries);
@@ -271,19 +294,20 @@ static void run(void *context)
     struct request_list writes = {0}, queries = {0};
     commit_start(&store->commit);
     answer(store, NULL);
+    plan_trim(store, 0);
     while (wait_for_work(store, &writes, &queries)) {
         bool is_busy =
             writes.first || queries.first || store->scans.first || commit_has_tasks(&store->commit);
-        if (is_busy)
-            store->trim_count = 0;
+        const bool had_changes = store->commit.transaction.has_changes;
         if (writes.first)
             commit_batch(&store->commit, &writes);
-        else
-            commit_retry(&store->commit);
+        commit_tick(&store->commit);
         answer_queries(store, &queries);
         commit_sweep(&store->commit);
         commit_retain(&store->commit);
-        if (!is_busy)
+        if (is_busy)
+            plan_trim(store, 0);
+        else if (clock_now_ms() >= store->trim_ms || (had_changes && !store->commit.transaction.has_changes))
             trim_memory(store);
     }
 }
@@ -330,11 +354,6 @@ void store_query(struct store *store, const struct effect_query *query)
 uint64_t store_pending_bytes(const struct store *store)
 {
     return atomic_load(&store->commit.pending_bytes);
-}
-
-uint64_t store_dropped(const struct store *store)
-{
-    return atomic_load(&store->commit.dropped);
 }
 
 int store_descriptor(const struct store *store)

@@ -1,9 +1,9 @@
-// store.h - the node's persistent storage: one SQLite file, accessed asynchronously through a dedicated
-// thread.
+// store.h - the node's persistent storage: a SQLite file and its redo log, accessed asynchronously through a
+// dedicated thread.
 //
-// The event loop submits copies of writes and queries and never waits. The thread commits all queued writes
-// in a few synced transactions (group commit) and then runs the queries, so a query sees every earlier write.
-// Fetch the results with store_next when store_descriptor is readable.
+// The event loop submits copies of writes and queries and never waits. The thread makes all queued writes
+// durable with a few syncs (group commit, transaction.h) and then runs the queries, so a query sees every
+// earlier write. Fetch the results with store_next when store_descriptor is readable.
 //
 // Call order: store_open, the synchronous functions, store_start, then write, query, flush and next, and
 // finally store_close, which drains the queue.
@@ -22,14 +22,16 @@
 
 struct store;
 
-#define STORE_FILE "katydid.db" // in DIR/net
+#define STORE_FILE        "katydid.db" // in DIR/net
+#define STORE_REDO_SUFFIX "-redo"
 
 enum { STORE_GATHER_MS = 3000 };
 
 struct store_options {
     const char *vfs;           // SQLite VFS name, or NULL for the default; tests use a recording VFS
-    uint64_t size_max_bytes;   // database size limit, or 0 for prune_size_default()
+    uint64_t size_max_bytes;   // database size limit, or 0 for that of disk_budget.h
     uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
+    uint32_t redo_log_bytes;   // size of the redo log, or 0 for the default
 };
 
 enum {
@@ -68,9 +70,6 @@ void store_query(struct store *store, const struct effect_query *query);
 void store_flush(struct store *store);
 // Returns the size of submitted but uncommitted writes. Producers use it for backpressure.
 uint64_t store_pending_bytes(const struct store *store);
-// Returns the number of output segments and due times deleted so far to keep the database within its size
-// limit.
-uint64_t store_dropped(const struct store *store);
 
 // Returns a descriptor that is readable while store_next has an event to return.
 int store_descriptor(const struct store *store);

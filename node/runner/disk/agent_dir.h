@@ -6,7 +6,7 @@
 //       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
 //                     watch-*
-//       net/    0700  network process only: katydid.db keys ballast
+//       net/    0700  network process only: katydid.db katydid.db-redo keys ballast
 //
 // When root starts the agent, the network process runs as the user `katydid` if that user exists and can
 // reach DIR. Otherwise it runs as root without capabilities. Wider modes, a wrong owner or a symlink in place

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/os/atomic_file_update.h"
+#include "node/os/disk_budget.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
@@ -17,7 +18,6 @@ enum {
     MAGIC_SIZE = 16,
     CHECK_SIZE = 8,
     HEADER_SIZE = 4 + CHECK_SIZE,
-    RESERVE_SIZE = 64 * 1024,
 };
 static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 
@@ -32,22 +32,6 @@ static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])
     crypto_generichash_update(&state, payload.data, payload.size);
     crypto_generichash_final(&state, full, sizeof full);
     memcpy(out, full, CHECK_SIZE);
-}
-
-static int write_at(int fd, const void *data, size_t size, uint64_t offset)
-{
-    const uint8_t *rest = data;
-    while (size) {
-        ssize_t written = pwrite(fd, rest, size, (off_t)offset);
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written <= 0)
-            return written < 0 ? -errno : -EIO;
-        rest += written;
-        size -= (size_t)written;
-        offset += (uint64_t)written;
-    }
-    return 0;
 }
 
 static int read_all(int fd, struct buffer *out)
@@ -114,7 +98,7 @@ static void read_entries(struct append_log *log, struct bytes file, append_log_e
 static int start_file(struct append_log *log)
 {
     log->size_bytes = log->reserved_bytes = MAGIC_SIZE;
-    return write_at(log->fd, MAGIC, sizeof MAGIC, 0);
+    return file_write_at(log->fd, MAGIC, sizeof MAGIC, 0);
 }
 
 static int load(struct append_log *log, append_log_entry *entry, void *context)
@@ -158,13 +142,16 @@ void append_log_close(struct append_log *log)
     log->failed = true;
 }
 
-// Preallocates disk space. Failure is ignored, because appends still work while the disk has space.
+// Writes zeroes after offset `wanted`. Unlike fallocate, this
+// works on every file system, and later syncs have no metadata to write. Failure is ignored, because appends
+// still work while the disk has space.
 static void reserve(struct append_log *log, uint64_t wanted)
 {
     if (wanted <= log->reserved_bytes)
         return;
-    uint64_t size = (wanted / RESERVE_SIZE + 1) * RESERVE_SIZE;
-    if (fallocate(log->fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)size) == 0)
+    const uint64_t step = disk_budget_of(log->directory).log_step_bytes;
+    const uint64_t size = (wanted / step + 1) * step;
+    if (size <= APPEND_LOG_FILE_SIZE_MAX && file_write_zeroes(log->fd, wanted, size) == 0)
         log->reserved_bytes = size;
 }
 
@@ -172,9 +159,8 @@ static void reserve(struct append_log *log, uint64_t wanted)
 // can be written on a full disk. Returns false if there is no such file.
 static bool free_reserve(const struct append_log *log)
 {
-    if (!reserve_file_exists(log->directory))
+    if (!reserve_file_remove(log->directory))
         return false;
-    reserve_file_remove(log->directory);
     process_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
                 log->name);
     return true;
@@ -186,13 +172,13 @@ static int write_out(struct append_log *log)
     uint64_t end = log->size_bytes + entries->size;
     if (end > APPEND_LOG_FILE_SIZE_MAX)
         return -EFBIG;
-    reserve(log, end);
-    int r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
+    int r = file_write_at(log->fd, entries->data, entries->size, log->size_bytes);
     if (r == -ENOSPC && free_reserve(log))
-        r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
+        r = file_write_at(log->fd, entries->data, entries->size, log->size_bytes);
     if (r == 0) {
         buffer_clear(&log->unwritten);
         log->size_bytes = end;
+        reserve(log, end);
         log->reserved_bytes = MAX_OF(log->reserved_bytes, end);
     }
     // A write can be retried after a full disk. Any other error disables the log.

@@ -1,8 +1,8 @@
 // append_log.h - append-only log with checksums, for runner state that must survive a power failure.
 //
 // Format: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, checksum 8 bytes, payload}, optionally
-// followed by zeroes. The checksum is a truncated BLAKE2b of length and payload. Space is preallocated past
-// the end, so that a full disk does not fail the next append. An append is one write; append_log_sync makes
+// followed by zeroes. The checksum is a truncated BLAKE2b of length and payload. The zeroes are written ahead
+// of the entries, so that most appends need no new space. An append is one write; append_log_sync makes
 // it durable.
 //
 // Opening reads every entry and truncates a torn write at the end. Corruption in the middle loses only the

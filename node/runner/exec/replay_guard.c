@@ -245,3 +245,32 @@ void replay_guard_expire(struct replay_guard *guard, int64_t now_ms)
             evict(guard, &guard->slots[i]);
     rebuild(guard, guard->slot_count);
 }
+
+void replay_guard_mark_scheduled(struct replay_guard *guard, const struct replay_guard_key *key)
+{
+    find_slot(guard, key)->is_scheduled = key->series != 0;
+}
+
+void replay_guard_shrink(struct replay_guard *guard, size_t count_max)
+{
+    if (guard->count <= count_max)
+        return;
+    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(guard->count, sizeof *dues);
+    size_t count = 0, series_count = 1;
+    for (const struct replay_guard_entry *at = guard->slots; at < guard->slots + guard->slot_count; at++)
+        if (at->attempt && at->is_scheduled)
+            dues[count++] = (struct replay_guard_watermark){at->key.series, at->key.due_ms};
+    if (count <= count_max)
+        return;
+    qsort(dues, count, sizeof *dues, compare_series);
+    for (size_t i = 1; i < count; i++)
+        series_count += dues[i].series != dues[i - 1].series;
+    const size_t kept = MAX_OF(count_max / series_count, (size_t)REPLAY_GUARD_SERIES_COUNT_MIN);
+    for (size_t i = 0; i + kept < count; i++)
+        if (dues[i].series == dues[i + kept].series)
+            replay_guard_add_watermark(guard, dues[i].series, dues[i].due_ms);
+    for (struct replay_guard_entry *at = guard->slots; at < guard->slots + guard->slot_count; at++)
+        if (at->is_scheduled && replay_guard_is_forgotten(guard, &at->key))
+            at->attempt = 0;
+    rebuild(guard, guard->slot_count);
+}

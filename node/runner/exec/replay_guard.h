@@ -12,7 +12,8 @@
 
 enum {
     REPLAY_GUARD_COUNT_MAX = 65536,
-    REPLAY_GUARD_COUNT_KEPT = 4096, // number of newest entries that never expire, even if the clock jumps
+    REPLAY_GUARD_COUNT_KEPT = 4096,     // number of newest entries that never expire, even if the clock jumps
+    REPLAY_GUARD_SERIES_COUNT_MIN = 32, // entries per trigger that replay_guard_shrink always keeps
 };
 #define REPLAY_GUARD_EARLY_MS         60000LL
 #define REPLAY_GUARD_AGE_MS           (8LL * 24 * 3600 * 1000)
@@ -31,6 +32,7 @@ struct replay_guard_entry {
     int64_t at_ms; // wall time of the last attempt
     uint16_t attempt;
     bool is_inherited; // an earlier runner made the start
+    bool is_scheduled; // see replay_guard_mark_scheduled
 };
 
 struct replay_guard_watermark {
@@ -77,5 +79,11 @@ void replay_guard_add_watermark(struct replay_guard *guard, uint64_t series, int
 void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms);
 // Evicts entries older than REPLAY_GUARD_AGE_MS, except the newest REPLAY_GUARD_COUNT_KEPT.
 void replay_guard_expire(struct replay_guard *guard, int64_t now_ms);
+// Notes that an added key has the due time of a schedule, so that a watermark can replace its entry. That is
+// not so for an event: its time may differ in a repeated request, and its entry counts towards a rate limit.
+void replay_guard_mark_scheduled(struct replay_guard *guard, const struct replay_guard_key *key);
+// If more than `count_max` entries are marked as scheduled, evicts each trigger's oldest beyond an equal
+// share.
+void replay_guard_shrink(struct replay_guard *guard, size_t count_max);
 
 #endif

@@ -16,10 +16,8 @@ enum entry_kind {
     // Marks all due times of a trigger up to a given one as started. Payload: the trigger's hash, and that
     // due time.
     ENTRY_WATERMARK,
+    ENTRY_REPLAY_GUARD_SCHEDULED, // like ENTRY_REPLAY_GUARD, for an entry with `is_scheduled`
 };
-
-// Smallest journal size that triggers compaction; a few seconds of entries at 1,000 runs per second
-enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 };
 
 // A run whose result the network process has not yet stored. Its latest journal entry is kept so that
 // compaction can write it to the new file.
@@ -99,13 +97,33 @@ static bool read_ended(struct bytes payload, struct frame *ret)
     return frame_decode(bytes_of(payload.data + 1, payload.size - 1), ret) == 0 && ret->kind == FRAME_ENDED;
 }
 
+static bool remember_start(struct journal *journal, const struct replay_guard_key *key,
+                           const struct frame *frame)
+{
+    if (!replay_guard_add(&journal->guard, key, frame->start.attempt, frame->started_ms))
+        return false;
+    if (hash_is_zero(&frame->start.cause_record) && key->due_ms == frame->start.due_ms)
+        replay_guard_mark_scheduled(&journal->guard, key);
+    return true;
+}
+
+static void load_guard(struct journal *journal, struct reader *reader, bool is_scheduled)
+{
+    struct replay_guard_key key = read_key(reader);
+    uint16_t attempt = reader_u16(reader);
+    int64_t at_ms = (int64_t)reader_u64(reader);
+    if (reader_is_done(reader) && attempt > 0 && replay_guard_add(&journal->guard, &key, attempt, at_ms) &&
+        is_scheduled)
+        replay_guard_mark_scheduled(&journal->guard, &key);
+}
+
 static void load_started(struct journal *journal, struct bytes payload)
 {
     struct started started;
     if (!read_started(payload, &started))
         return;
     const struct frame *frame = &started.leftover.frame;
-    bool is_added = replay_guard_add(&journal->guard, &started.key, frame->start.attempt, frame->started_ms);
+    bool is_added = remember_start(journal, &started.key, frame);
     if (is_added && !find_open(journal, &frame->run))
         buffer_add(&get_open(journal, &frame->run)->entry, payload.data, payload.size);
 }
@@ -136,14 +154,8 @@ static void load_entry(void *context, struct bytes payload)
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
             remove_open(journal, open);
-    } else if (kind == ENTRY_REPLAY_GUARD) {
-        struct replay_guard_key key = read_key(reader);
-        uint16_t attempt = reader_u16(reader);
-        int64_t at_ms = (int64_t)reader_u64(reader);
-        if (reader_is_done(reader) && attempt > 0)
-            // Adding to the replay guard cannot fail, because the entry fitted there before it was written to
-            // the journal.
-            (void)!replay_guard_add(&journal->guard, &key, attempt, at_ms);
+    } else if (kind == ENTRY_REPLAY_GUARD || kind == ENTRY_REPLAY_GUARD_SCHEDULED) {
+        load_guard(journal, reader, kind == ENTRY_REPLAY_GUARD_SCHEDULED);
     } else if (kind == ENTRY_WATERMARK) {
         uint64_t series = reader_u64(reader);
         int64_t due_ms = (int64_t)reader_u64(reader);
@@ -167,7 +179,7 @@ static void write_guard(struct append_log *fresh, const struct replay_guard *gua
         if (entry->attempt == 0)
             continue;
         buffer_clear(&out);
-        buffer_add_u8(&out, ENTRY_REPLAY_GUARD);
+        buffer_add_u8(&out, entry->is_scheduled ? ENTRY_REPLAY_GUARD_SCHEDULED : ENTRY_REPLAY_GUARD);
         add_key(&out, &entry->key);
         buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
@@ -186,8 +198,10 @@ static void write_compacted(void *context, struct append_log *fresh)
 static int compact(struct journal *journal, int64_t wall_ms)
 {
     replay_guard_expire(&journal->guard, wall_ms);
+    replay_guard_shrink(&journal->guard, journal->budget.remembered_start_count);
     int r = append_log_replace(&journal->log, write_compacted, journal);
-    journal->compact_at_bytes = MAX_OF(journal->log.size_bytes * 3, (uint64_t)COMPACT_SIZE_MIN);
+    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, journal->budget.journal_growth_bytes);
+    journal->compact_at_bytes = MAX_OF(journal->log.size_bytes + growth_bytes, journal->budget.journal_bytes);
     return r;
 }
 
@@ -212,11 +226,12 @@ static void report_leftovers(struct journal *journal, journal_leftover_fn *repor
 int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *report,
                  void *context)
 {
-    *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
+    *journal = (struct journal){.log.fd = -1, .budget = disk_budget_of(directory)};
+    journal->compact_at_bytes = journal->budget.journal_bytes;
     int r = append_log_open(&journal->log, directory, "journal", load_entry, journal);
     replay_guard_mark_inherited(&journal->guard);
     // If the disk is too full to compact, keep using the old file, which is still valid.
-    if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
+    if (r == 0 && journal->log.size_bytes > journal->compact_at_bytes)
         r = compact(journal, wall_ms);
     if (r == -ENOSPC)
         r = 0;
@@ -242,7 +257,7 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 {
     const struct frame *frame = &start->frame;
     assert(frame->kind == FRAME_STARTED);
-    if (!replay_guard_add(&journal->guard, key, frame->start.attempt, frame->started_ms))
+    if (!remember_start(journal, key, frame))
         return JOURNAL_FULL;
     struct journal_open_run *open = get_open(journal, &frame->run);
     buffer_clear(&open->entry);

@@ -9,6 +9,7 @@
 #ifndef NODE_RUNNER_EXEC_START_JOURNAL_H
 #define NODE_RUNNER_EXEC_START_JOURNAL_H
 
+#include "node/os/disk_budget.h"
 #include "node/runner/disk/append_log.h"
 #include "node/runner/exec/replay_guard.h"
 #include "proto/local/runner_frame.h"
@@ -25,6 +26,7 @@ struct journal {
     // Owned; runs whose results the network process has not yet stored, sorted by id
     struct journal_open_run **open;
     size_t open_count, open_capacity;
+    struct disk_budget budget;
     uint64_t compact_at_bytes;
 };
 

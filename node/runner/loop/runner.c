@@ -403,7 +403,7 @@ static void renew_reserve_file(struct runner *runner, uint64_t now_ms)
     if (now_ms < runner->reserve_at_ms)
         return;
     runner->reserve_at_ms = now_ms + RUNNER_RESERVE_MS;
-    (void)reserve_file_make(runner->dir.runner);
+    (void)reserve_file_make(runner->dir.runner, runner->journal.budget.runner_reserve_bytes);
 }
 
 // Restarts the network process with the newly resolved addresses as its arguments.

@@ -7,7 +7,7 @@
 
 enum {
     SLOT_COUNT_MIN = 64,
-    COMPACT_SIZE_MIN = 256 * 1024,
+    COMPACT_SIZE_MIN = 32 * 1024,
     FORMAT = 2,
 };
 

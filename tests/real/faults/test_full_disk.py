@@ -37,6 +37,7 @@ class Disk(fleet_case.FleetCase):
 
     def put_on_small_disk(self):
         before = os.stat(self.net)
+        os.remove(os.path.join(self.net, "ballast"))  # it was sized for the large disk
         os.rename(self.net, self.net + ".away")
         os.mkdir(self.net)
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SIZE},mode={before.st_mode & 0o7777:o},"

@@ -1,15 +1,12 @@
 # test_partition.py - partitions the network and heals it. Both sides keep running jobs, and afterwards all nodes agree.
-import glob
-import os
-import shutil
 import sqlite3
-import tempfile
 import time
 
 import fleet
 import history
 import network
 import fleet_case
+import store_files
 import three_nodes
 
 GOAL_S = 10
@@ -134,18 +131,11 @@ class Partition(three_nodes.ThreeNodeCase):
             self.assertEqual(len(rows), len(reported[0]))
 
     def records_of(self, node):
-        """Returns the ids of the ledger records on a running node. Reads a copy, because the agent locks its
-        database."""
-        with tempfile.TemporaryDirectory() as copy:
-            for path in glob.glob(os.path.join(node.directory, "net", "katydid.db*")):
-                shutil.copy(path, copy)
-            try:
-                store = sqlite3.connect(os.path.join(copy, "katydid.db"))
-                ids = frozenset(row[0] for row in store.execute("SELECT id FROM ledger"))
-                store.close()
-            except sqlite3.DatabaseError:
-                return node.name  # the copy was torn by a write; return a value that matches no other node
-        return ids
+        """Returns the ids of the ledger records on a running node."""
+        try:
+            return frozenset.union(*store_files.ledger_ids(node))
+        except sqlite3.DatabaseError:
+            return node.name  # the copy was torn by a write; return a value that matches no other node
 
 
 if __name__ == "__main__":

@@ -74,10 +74,27 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
     print_line("clock     %s%s",
                status->clock_trusted ? "trusted" : "not trusted, so this node schedules no time-based jobs: ",
                reason_text(status->clock_reason).text);
-    print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
-               size_bytes ? print_size(size_bytes).text : "");
+    print_line("storage   %s%s%s; the database is limited to %s", STORAGE[status->storage],
+               size_bytes ? ", " : "", size_bytes ? print_size(size_bytes).text : "",
+               print_size(status->storage_max_bytes).text);
+    if (status->keep_ms)
+        print_line("          keeps history for at most %s", print_duration((int64_t)status->keep_ms).text);
+    if (status->keep_runs)
+        print_line("          keeps at most %u runs of a job", status->keep_runs);
     print_line("confined  %s%s%s", print_confined(status->confined),
                status->confinement_missing[0] ? "; missing: " : "", status->confinement_missing);
+}
+
+// Mentions history that was deleted for lack of space in the last week. That is not a problem that needs
+// attention, because it is the normal state of a node on a small disk.
+static void print_dropped(const struct control_status *status)
+{
+    const int64_t week_ms = INT64_C(7) * 24 * 3600 * 1000;
+    if (!status->history_dropped_ms || status->history_dropped_ms < status->wall_ms - week_ms)
+        return;
+    putchar('\n');
+    print_line("This node deletes its oldest output and history to stay within %s; see `agent --store-size`.",
+               print_size(status->storage_max_bytes).text);
 }
 
 // ---- the fleet ----
@@ -286,6 +303,7 @@ int commands_status(const struct command_line *line)
         document_print(object);
     } else {
         print_overview(&reply.is.status, &client, until_ms);
+        print_dropped(&reply.is.status);
         if (command_line_has(line, "node"))
             print_node(&reply.is.status, stored_bytes(client.directory));
     }

@@ -1,5 +1,6 @@
 // test_node_setup.c - tests the files that `init` and `join` create for a new node.
 #include "node/io/listen_addresses.h"
+#include "node/os/disk_budget.h"
 #include "node/os/disk_reserve_file.h"
 #include "tests/unit/support/store/support_store.h"
 #include "tests/unit/support/support_setup.h"
@@ -87,7 +88,8 @@ static void network_process_owns_its_files(void **state)
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_uid, dir.network_user);
     assert_int_equal(stat_at(dir.net, STORE_FILE).st_mode & 0777, 0600);
     assert_int_equal(stat_at(dir.net, RESERVE_FILE_NAME).st_uid, dir.network_user);
-    assert_int_equal(stat_at(dir.runner, RESERVE_FILE_NAME).st_size, RESERVE_FILE_SIZE);
+    assert_int_equal(stat_at(dir.runner, RESERVE_FILE_NAME).st_size,
+                     disk_budget_of(dir.runner).runner_reserve_bytes);
     assert_int_equal(faccessat(dir.runner, STORE_FILE, F_OK, 0), -1);
 }
 

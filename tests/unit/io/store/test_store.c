@@ -523,7 +523,7 @@ static void verbose_job_does_not_evict_output_of_quiet_job(void **state)
     support_store_settle(fixture);
     support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 1);
-    assert_true(store_dropped(fixture->store) > 100);
+    assert_true(fixture->space.dropped_count > 100);
     support_rows_deinit(&rows);
 }
 
@@ -548,7 +548,7 @@ static void oldest_output_is_deleted_at_the_size_limit(void **state)
     support_store_query(fixture, &query, &rows);
     assert_true(rows.count > 20 && rows.count < 80);
     assert_int_equal(rows.rows[rows.count - 1].is.segment.index, 256);
-    assert_int_equal(store_dropped(fixture->store) + rows.count, 257);
+    assert_int_equal(fixture->space.dropped_count + rows.count, 257);
     support_rows_deinit(&rows);
     support_store_close(fixture);
     assert_int_equal(stat(fixture->path, &status), 0);

@@ -207,17 +207,25 @@ static void separate_commits_fit_in_the_reserve_space(void **state)
     support_rows_deinit(&rows);
 }
 
-// The disk fills up while the WAL is at its longest.
+// The disk fills up at various lengths of the WAL and of the open transaction.
 static void long_wal_does_not_exhaust_the_reserve_space(void **state)
 {
     (void)state;
     need_disk();
     open_store();
-    fill_disk_except(900 * 1024);
-    write_until_full();
-    for (uint64_t stamp = 0; stamp < 200; stamp++) {
-        put_pause(stamp);
-        support_store_settle(&fixture);
+    for (uint32_t count = 1; count <= 24; count += 2) {
+        for (uint32_t index = 0; index < count; index++) {
+            put_output(1000 * count + index, EFFECT_WRITE_MUST);
+            support_store_settle(&fixture);
+        }
+        fill_disk();
+        for (uint64_t left = 200; left; left -= fixture.storage == EVENT_STORAGE_FULL) {
+            put_pause(fixture.ticket);
+            support_store_settle(&fixture);
+        }
+        unlink(filler);
+        put_pause(fixture.ticket);
+        wait_for(EVENT_STORAGE_OK);
     }
 }
 
@@ -340,6 +348,94 @@ static void full_disk_is_reported_at_startup(void **state)
     support_rows_deinit(&rows);
 }
 
+static void put_run(int64_t number, uint32_t job_count)
+{
+    char job[16];
+    snprintf(job, sizeof job, "job%d", (int)(number % job_count));
+    struct ledger_occurrence due = support_due(job, SUPPORT_WALL_MS + number * 60000);
+    struct ledger_claim claim = support_claim(&due);
+    struct ledger_result result = support_result(&due, LEDGER_OK);
+    support_store_claim(&fixture, &claim);
+    support_store_result(&fixture, &result);
+    struct event event;
+    while (fixture.settled < fixture.ticket) {
+        support_store_wait(&fixture, &event);
+        assert_int_equal(fixture.storage, EVENT_STORAGE_OK);
+    }
+}
+
+static size_t count_items(void)
+{
+    struct support_rows rows;
+    support_store_query(
+        &fixture, &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "", .limit = 1000},
+        &rows);
+    const size_t count = rows.count;
+    support_rows_deinit(&rows);
+    return count;
+}
+
+// The commit fails even with the space of the reserve file, so the writes exist only in the redo log.
+static void logged_writes_survive_a_failed_commit_and_a_restart(void **state)
+{
+    (void)state;
+    char path[SUPPORT_DIR_SIZE + 16];
+    need_disk();
+    open_store();
+    for (int64_t number = 0; number < 40; number++)
+        put_run(number, 1);
+    snprintf(path, sizeof path, "%s/ballast", fixture.directory);
+    unlink(path);
+    fill_disk();
+    write_until_full();
+    assert_int_equal(count_items(), 80);
+    fill_disk();
+    support_store_close(&fixture);
+    fill_disk();
+    open_store();
+    assert_int_equal(count_items(), 80);
+    unlink(filler);
+    wait_for(EVENT_STORAGE_OK);
+    put_run(40, 1);
+    assert_int_equal(count_items(), 82);
+}
+
+static void run_for_long(void)
+{
+    open_store();
+    for (int64_t number = 0; number < 5000; number++) {
+        struct effect_write entry = {.kind = EFFECT_WRITE_EVENT_LOG,
+                                     .log_entry = {.stamp = (uint64_t)number, .what = "something happened"}};
+        support_store_write(&fixture, &entry);
+        if (number % 100 == 0)
+            put_output((uint32_t)number, EFFECT_WRITE_MAY);
+        put_run(number, 20);
+    }
+    assert_true(count_items() > 100);
+    assert_true(fixture.space.dropped_count > 0);
+}
+
+static void store_never_fills_a_disk_of_one_megabyte(void **state)
+{
+    (void)state;
+    need_disk();
+    assert_int_equal(mount(NULL, fixture.directory, NULL, MS_REMOUNT, "size=1m"), 0);
+    fill_disk_except(800 * 1024); // the rest is for the runner
+    run_for_long();
+    fill_disk();
+    write_until_full();
+    assert_int_equal(truncate(filler, 224 * 1024), 0);
+    wait_for(EVENT_STORAGE_OK);
+}
+
+static void size_limit_yields_to_other_files(void **state)
+{
+    (void)state;
+    need_disk();
+    fill_disk_except(1600 * 1024); // half of the node's share
+    run_for_long();
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -348,6 +444,9 @@ int main(void)
         TEST(pauses_use_the_reserve_space),
         TEST(separate_commits_fit_in_the_reserve_space),
         TEST(long_wal_does_not_exhaust_the_reserve_space),
+        TEST(logged_writes_survive_a_failed_commit_and_a_restart),
+        TEST(store_never_fills_a_disk_of_one_megabyte),
+        TEST(size_limit_yields_to_other_files),
         TEST(freed_space_is_detected),
         TEST(store_starts_on_full_disk_without_reserve),
         TEST(mandatory_writes_wait_for_space),

@@ -272,12 +272,12 @@ static int fill_a_small_disk(struct world *world)
     dup2(null, STDERR_FILENO);
     if (append_log_open(&log, directory, "log", collect, &seen) != 0)
         return 1;
-    if (!reserve_file_make(directory))
+    if (!reserve_file_make(directory, 1 << 20))
         return 2;
     int r = 0;
-    while (r == 0 && reserve_file_exists(directory) && log.size_bytes < 16u << 20)
+    while (r == 0 && faccessat(directory, RESERVE_FILE_NAME, F_OK, 0) == 0 && log.size_bytes < 16u << 20)
         r = append_log_append(&log, entry);
-    if (r != 0 || reserve_file_exists(directory))
+    if (r != 0 || faccessat(directory, RESERVE_FILE_NAME, F_OK, 0) == 0)
         return 3; // the append that hit the full disk should have used the reserve file
     while (r == 0)
         r = append_log_append(&log, entry);

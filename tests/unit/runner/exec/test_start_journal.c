@@ -224,6 +224,36 @@ static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
     assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &open_key), 1);
 }
 
+static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replay_guard *guard = &fixture->journal.guard;
+    const struct replay_guard_key weekly = key_of("main/weekly", 0, NOW);
+    assert_int_equal(start(fixture, 10000, &weekly, 1), 0);
+    for (int64_t i = 1; i <= 100; i++) { // stand for starts by events, which are not marked as scheduled
+        const struct replay_guard_key key = key_of("main/event", 0, NOW + i);
+        assert_true(replay_guard_add(&fixture->journal.guard, &key, 1, NOW));
+    }
+    for (uint64_t i = 1; i <= 2000; i++) {
+        const struct replay_guard_key key = key_of("main/a", 0, NOW + (int64_t)i);
+        assert_int_equal(start(fixture, i, &key, 1), 0);
+        acknowledge(fixture, i);
+        if (i % 200)
+            continue;
+        fixture->journal.budget.remembered_start_count = 100;
+        fixture->journal.compact_at_bytes = 0;
+        assert_true(journal_compact_if_large(&fixture->journal, NOW));
+        reopen(fixture);
+        assert_int_equal(guard->count, 1 + 100 + 50);
+    }
+    assert_int_equal(replay_guard_attempt(guard, &weekly), 1);
+    for (int64_t i = 1; i <= 2001; i++) {
+        const struct replay_guard_key key = key_of("main/a", 0, NOW + i);
+        assert_int_equal(replay_guard_attempt(guard, &key) || replay_guard_is_forgotten(guard, &key),
+                         i <= 2000);
+    }
+}
+
 static void eviction_hits_the_busy_trigger_and_allows_no_duplicate(void **state)
 {
     struct replay_guard seen = {0};
@@ -311,6 +341,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(journal_on_a_small_disk_stays_small_and_allows_no_duplicate, set_up,
+                                        tear_down),
         TEST(unfinished_run_is_found_after_restart),
         TEST(result_is_resent_until_acknowledged),
         TEST(every_key_field_distinguishes_occurrences),

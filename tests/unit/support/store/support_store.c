@@ -67,6 +67,8 @@ void support_store_wait(struct support_store *fixture, struct event *ret_event)
     }
     if (ret_event->kind == EVENT_STORAGE)
         fixture->storage = ret_event->is.storage;
+    if (ret_event->kind == EVENT_STORE_SPACE)
+        fixture->space = ret_event->is.store_space;
     if (ret_event->kind == EVENT_STORED && ret_event->is.stored.refused)
         fixture->refused++;
     else if (ret_event->kind == EVENT_STORED)

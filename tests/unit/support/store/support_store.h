@@ -18,6 +18,7 @@ struct support_store {
     uint64_t settled; // highest acknowledged ticket
     uint64_t refused; // number of refused writes
     enum event_storage storage;
+    struct event_store_space space;
 };
 
 struct support_rows {       // rows of a query; their pointers are no longer valid, so use `text`

@@ -55,6 +55,8 @@ static size_t index_of(const char *path)
 
 static void record_op(enum op_kind kind, size_t file, uint64_t offset, struct bytes data)
 {
+    if (support_vfs_faults.is_paused)
+        return;
     pthread_mutex_lock(&tape.lock);
     *APPEND(tape.ops, tape.count, tape.capacity) = (struct op){
         .kind = kind,
@@ -63,6 +65,23 @@ static void record_op(enum op_kind kind, size_t file, uint64_t offset, struct by
         .data = data.size ? bytes_of(base_copy(data.data, data.size), data.size) : (struct bytes){0},
     };
     pthread_mutex_unlock(&tape.lock);
+}
+
+bool support_vfs_write(const char *name, uint64_t offset, const void *data, size_t size)
+{
+    if (support_vfs_faults.write_fails)
+        return false;
+    record_op(WRITE, index_of(name), offset, bytes_of(data, size));
+    return true;
+}
+
+bool support_vfs_sync(const char *name)
+{
+    const char *failing = support_vfs_faults.sync_fails;
+    if (failing && (!*failing || strcmp(failing, name) == 0))
+        return false;
+    record_op(SYNC, index_of(name), 0, (struct bytes){0});
+    return true;
 }
 
 static struct recorded_file *recorded(sqlite3_file *file)
@@ -85,9 +104,8 @@ static int file_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offs
 static int file_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
 {
     sqlite3_file *real = recorded(file)->real;
-    if (support_vfs_faults.write_fails)
+    if (!support_vfs_write(tape.names[recorded(file)->file], (uint64_t)offset, data, (size_t)size))
         return SQLITE_IOERR_WRITE;
-    record_op(WRITE, recorded(file)->file, (uint64_t)offset, bytes_of(data, (size_t)size));
     return real->pMethods->xWrite(real, data, size, offset);
 }
 
@@ -100,14 +118,8 @@ static int file_truncate(sqlite3_file *file, sqlite3_int64 size)
 
 static int file_sync(sqlite3_file *file, int flags)
 {
-    sqlite3_file *real = recorded(file)->real;
-    (void)flags;
-    (void)real; // no real sync is needed, because power failures are only simulated
-    const char *failing = support_vfs_faults.sync_fails;
-    if (failing && (!*failing || strcmp(failing, tape.names[recorded(file)->file]) == 0))
-        return SQLITE_IOERR_FSYNC;
-    record_op(SYNC, recorded(file)->file, 0, (struct bytes){0});
-    return SQLITE_OK;
+    (void)flags; // no real sync is needed, because power failures are only simulated
+    return support_vfs_sync(tape.names[recorded(file)->file]) ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
 static int file_size(sqlite3_file *file, sqlite3_int64 *ret_size)
@@ -235,6 +247,11 @@ void support_vfs_mark(uint64_t number)
     record_op(MARK, 0, number, (struct bytes){0});
 }
 
+bool support_vfs_is_sync(size_t index)
+{
+    return index < tape.count && tape.ops[index].kind == SYNC;
+}
+
 size_t support_vfs_count(void)
 {
     return tape.count;
@@ -247,8 +264,9 @@ struct image { // simulated content of one file
 
 static void resize(struct image *image, size_t size)
 {
-    while (image->content.size < size)
-        buffer_add_u8(&image->content, 0);
+    GROW(image->content.data, size, image->content.capacity);
+    if (image->content.size < size)
+        memset(image->content.data + image->content.size, 0, size - image->content.size);
     image->content.size = size;
 }
 
@@ -368,4 +386,24 @@ uint64_t support_vfs_replay(size_t count, enum support_vfs_loss loss, uint64_t s
         buffer_deinit(&image.content);
     }
     return marked;
+}
+
+void support_vfs_crash(size_t count, enum support_vfs_loss loss, const char *directory)
+{
+    uint64_t random = count;
+    while (tape.count > count)
+        free_data(tape.ops[--tape.count].data);
+    for (size_t file = 0; file < tape.name_count; file++) {
+        struct image image;
+        restore(file, count, loss, &random, &image);
+        put_file(directory, tape.names[file], &image);
+        if (loss != SUPPORT_VFS_KEEP) {
+            record_op(TRUNCATE, file, 0, (struct bytes){0});
+            record_op(WRITE, file, 0, buffer_view(&image.content));
+            record_op(SYNC, file, 0, (struct bytes){0});
+            if (!image.exists)
+                record_op(REMOVE, file, 0, (struct bytes){0});
+        }
+        buffer_deinit(&image.content);
+    }
 }

@@ -1,0 +1,94 @@
+#include "node/io/store/redo_entry.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void add_bytes(struct buffer *out, struct bytes bytes)
+{
+    buffer_add_u32(out, (uint32_t)bytes.size);
+    buffer_add(out, bytes.data, bytes.size);
+}
+
+static struct bytes read_bytes(struct reader *reader)
+{
+    const size_t size = reader_u32(reader);
+    return reader_bytes(reader, size);
+}
+
+static void add_text(struct buffer *out, const char *text)
+{
+    add_bytes(out, bytes_of(text, strlen(text) + 1));
+}
+
+static const char *read_text(struct reader *reader)
+{
+    const struct bytes text = read_bytes(reader);
+    if (text.size && text.data[text.size - 1] == '\0')
+        return (const char *)text.data;
+    reader->failed = true;
+    return "";
+}
+
+bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
+{
+    buffer_add_u8(out, (uint8_t)write->kind);
+    switch (write->kind) {
+    case EFFECT_WRITE_RECORD:
+    case EFFECT_WRITE_RECORD_DROP:
+    case EFFECT_WRITE_LEDGER:
+    case EFFECT_WRITE_SEGMENT:
+        buffer_add(out, &write->record, sizeof write->record);
+        buffer_add_u64(out, write->stamp);
+        buffer_add_u8(out, write->record_kind);
+        buffer_add_u8(out, write->is_foreign);
+        add_bytes(out, write->envelope);
+        return true;
+    case EFFECT_WRITE_EVENT_LOG:
+        add_text(out, write->log_entry.job);
+        buffer_add(out, &write->log_entry.occurrence, sizeof write->log_entry.occurrence);
+        buffer_add_u64(out, write->log_entry.stamp);
+        buffer_add(out, &write->log_entry.node, sizeof write->log_entry.node);
+        add_text(out, write->log_entry.what);
+        return true;
+    case EFFECT_WRITE_META:
+        add_text(out, write->key);
+        add_bytes(out, write->value);
+        return true;
+    default:
+        out->size--;
+        return false;
+    }
+}
+
+bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
+{
+    struct effect_write write = {.kind = (enum effect_write_kind)reader_u8(reader)};
+    switch (write.kind) {
+    case EFFECT_WRITE_RECORD:
+    case EFFECT_WRITE_RECORD_DROP:
+    case EFFECT_WRITE_LEDGER:
+    case EFFECT_WRITE_SEGMENT:
+        reader_copy(reader, &write.record, sizeof write.record);
+        write.stamp = reader_u64(reader);
+        write.record_kind = reader_u8(reader);
+        write.is_foreign = reader_u8(reader) != 0;
+        write.envelope = read_bytes(reader);
+        break;
+    case EFFECT_WRITE_EVENT_LOG:
+        snprintf(write.log_entry.job, sizeof write.log_entry.job, "%s", read_text(reader));
+        reader_copy(reader, &write.log_entry.occurrence, sizeof write.log_entry.occurrence);
+        write.log_entry.stamp = reader_u64(reader);
+        reader_copy(reader, &write.log_entry.node, sizeof write.log_entry.node);
+        write.log_entry.what = read_text(reader);
+        break;
+    case EFFECT_WRITE_META:
+        write.key = read_text(reader);
+        write.value = read_bytes(reader);
+        break;
+    default:
+        return false;
+    }
+    if (!reader->failed)
+        *ret_write = write;
+    return !reader->failed;
+}

@@ -1,0 +1,12 @@
+// redo_entry.h - the encoding of a write in the redo log. A change to it needs a new schema version.
+#ifndef NODE_IO_STORE_REDO_ENTRY_H
+#define NODE_IO_STORE_REDO_ENTRY_H
+
+#include "node/core/effect.h"
+
+// Appends the write to `out`. Returns false, and appends nothing, for the rare kinds that are never logged.
+bool redo_entry_encode(const struct effect_write *write, struct buffer *out) WARN_UNUSED;
+// Reads the next write, which points into the reader's input. Returns false if the input is malformed.
+bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,158 @@
+#include "node/io/store/transaction.h"
+
+#include "node/io/store/redo_entry.h"
+#include "node/io/store/row_writer.h"
+#include "node/os/clock.h"
+
+// A token bucket limits the commits that only free memory. Each changed row earns one token, and a commit
+// after QUIET_MS without changes costs QUIET_COST_COUNT, the rows of about 30 runs. So a burst and its
+// stragglers are committed promptly, but runs that are minutes apart share a commit.
+enum {
+    QUIET_MS = 4500,
+    QUIET_COST_COUNT = 192,
+    CREDIT_COUNT_MAX = 8 * QUIET_COST_COUNT,
+    AGE_MAX_MS = 30 * 60 * 1000,
+};
+
+static unsigned count_changes(const struct transaction *transaction)
+{
+    return (unsigned)sqlite3_total_changes(transaction->database->connection);
+}
+
+static void note_changes(struct transaction *transaction, uint64_t count)
+{
+    transaction->last_ms = clock_now_ms();
+    if (!transaction->has_changes)
+        transaction->first_ms = transaction->last_ms;
+    transaction->has_changes = true;
+    transaction->credit_count = MIN_OF(transaction->credit_count + count, (uint64_t)CREDIT_COUNT_MAX);
+}
+
+int transaction_open(struct transaction *transaction, struct database *database, const char *path,
+                     uint64_t size_max_bytes)
+{
+    CLEANUP(buffer_deinit) struct buffer log_path = {0};
+    uint8_t salt[REDO_LOG_SALT_SIZE];
+    bool has_salt = false;
+    int outcome;
+    *transaction = (struct transaction){.database = database,
+                                        .log.fd = -1,
+                                        .size_max_bytes = size_max_bytes,
+                                        .credit_count = QUIET_COST_COUNT}; // pays for the writes at startup
+    sqlite3_stmt *statement = database_prepare(database, "SELECT salt FROM state", NULL);
+    while (database_next(database, statement, &outcome))
+        has_salt = database_column_id(statement, 0, salt, sizeof salt);
+    buffer_add_text(&log_path, path);
+    buffer_add(&log_path, STORE_REDO_SUFFIX, sizeof STORE_REDO_SUFFIX);
+    if (!outcome)
+        outcome = redo_log_open(&transaction->log, (const char *)log_path.data, has_salt ? salt : NULL);
+    return outcome ? outcome : transaction_restore(transaction);
+}
+
+void transaction_close(struct transaction *transaction)
+{
+    redo_log_close(&transaction->log);
+    buffer_deinit(&transaction->batch);
+}
+
+static int replay(struct transaction *transaction)
+{
+    CLEANUP(buffer_deinit) struct buffer entries = {0};
+    struct effect_write write;
+    int outcome = redo_log_read(&transaction->log, &entries);
+    struct reader reader = reader_of(buffer_view(&entries));
+    quota_deinit(&transaction->database->quota); // the writes must not count twice
+    while (!outcome && reader.rest.size)
+        outcome = redo_entry_decode(&reader, &write) ? writer_perform(transaction->database, &write)
+                                                     : STORE_CORRUPT;
+    note_changes(transaction, 0);
+    return outcome;
+}
+
+int transaction_restore(struct transaction *transaction)
+{
+    if (!transaction->log.end_bytes || database_in_transaction(transaction->database))
+        return 0;
+    int outcome = database_begin(transaction->database);
+    if (!outcome)
+        outcome = replay(transaction);
+    return outcome ? database_end(transaction->database, outcome) : 0;
+}
+
+int transaction_begin(struct transaction *transaction)
+{
+    int outcome = transaction_restore(transaction);
+    if (!outcome && !database_in_transaction(transaction->database))
+        outcome = database_begin(transaction->database);
+    transaction->begin_count = count_changes(transaction);
+    transaction->must_commit = false;
+    return outcome;
+}
+
+int transaction_write(struct transaction *transaction, const struct effect_write *write)
+{
+    const unsigned before = count_changes(transaction);
+    int outcome = writer_perform(transaction->database, write);
+    if (!outcome && !transaction->must_commit && count_changes(transaction) != before)
+        transaction->must_commit = !redo_entry_encode(write, &transaction->batch) ||
+                                   !redo_log_has_space(&transaction->log, transaction->batch.size);
+    return outcome;
+}
+
+static int commit_with_new_salt(struct transaction *transaction)
+{
+    uint8_t salt[REDO_LOG_SALT_SIZE];
+    clock_entropy(salt, sizeof salt);
+    int outcome = database_run(transaction->database, "UPDATE state SET salt = ?1",
+                               SQL_VALUES(SQL_BYTES(bytes_of(salt, sizeof salt))));
+    outcome = database_end(transaction->database, outcome);
+    if (outcome)
+        return outcome;
+    redo_log_reset(&transaction->log, salt);
+    transaction->is_salt_durable = true;
+    transaction->has_changes = false;
+    return 0;
+}
+
+static int make_durable(struct transaction *transaction, bool may_defer)
+{
+    const unsigned count = count_changes(transaction) - transaction->begin_count;
+    if (count)
+        note_changes(transaction, count);
+    if (!transaction->has_changes)
+        return database_end(transaction->database, 0);
+    if (!may_defer || !transaction->is_salt_durable || transaction->must_commit ||
+        database_changes_exceed(transaction->database, transaction->size_max_bytes))
+        return commit_with_new_salt(transaction);
+    return transaction->batch.size ? redo_log_append(&transaction->log, buffer_view(&transaction->batch)) : 0;
+}
+
+int transaction_end(struct transaction *transaction, int outcome, bool may_defer)
+{
+    if (!outcome)
+        outcome = make_durable(transaction, may_defer);
+    buffer_deinit(&transaction->batch);
+    if (!outcome)
+        return 0;
+    transaction->is_salt_durable = false;
+    transaction->has_changes = transaction->log.end_bytes > 0;
+    return database_end(transaction->database, outcome);
+}
+
+int transaction_commit(struct transaction *transaction)
+{
+    if (!transaction->has_changes)
+        return 0;
+    transaction->credit_count -= MIN_OF(transaction->credit_count, (uint64_t)QUIET_COST_COUNT);
+    return transaction_end(transaction, transaction_begin(transaction), false);
+}
+
+uint64_t transaction_deadline_ms(const struct transaction *transaction)
+{
+    if (!transaction->has_changes)
+        return UINT64_MAX;
+    const uint64_t latest_ms = transaction->first_ms + AGE_MAX_MS;
+    if (transaction->credit_count < QUIET_COST_COUNT)
+        return latest_ms;
+    return MIN_OF(transaction->last_ms + QUIET_MS, latest_ms);
+}
