@@ -20,7 +20,7 @@ def start_nodes(agents, count):
     first = agents.first_node("n1")
     for number in range(2, count + 1):
         agents.join(f"n{number}", first)
-    fleet.wait_until(lambda: sum(member["state"] == "alive" for member in first.ask("members")) == count, 300, "all are alive")
+    fleet.wait_until(lambda: first.status()["members"]["alive"] == count, 300, "all are alive")
     return first
 
 
