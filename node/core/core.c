@@ -473,6 +473,7 @@ void core_step(struct core *core, const struct event *event)
         handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);
     handle_event(core, event);
+    housekeeping_on_event(core, event);
     peer_input_serve(core);
     tick(core);
     ledger_flush_step(&core->runs);
@@ -489,6 +490,11 @@ bool core_next_effect(struct core *core, struct effect *ret_effect)
     return outbox_next(&core->self.outbox, ret_effect);
 }
 
+bool core_is_idle(const struct core *core)
+{
+    return core->is_idle;
+}
+
 void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_wall_ms)
 {
     struct heap_entry first;
@@ -502,7 +508,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
         return;
     if (has_backlog(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
+    *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(housekeeping_deadline_ms(core), runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));

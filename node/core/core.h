@@ -22,5 +22,8 @@ bool core_next_effect(struct core *core, struct effect *ret_effect);
 // Returns when the core next needs EVENT_DEADLINE, on the monotonic and the wall clock. UINT64_MAX and
 // INT64_MAX mean never.
 void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_wall_ms);
+// Returns true while this node saves wake-ups (handlers/housekeeping.h). The caller may then slow down its
+// own periodic work.
+bool core_is_idle(const struct core *core);
 
 #endif

@@ -40,10 +40,13 @@ struct core {
     size_t early_count, early_capacity;
     bool has_jobs_due;        // true if the last step hit its work limit before handling all due jobs
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
+    bool is_idle;             // the last complete round found a metered node with nothing in progress
     struct core_round {
         size_t left_count; // number of jobs that the current maintenance round has yet to process
         // Number of due times held in memory by the jobs that this maintenance round has processed so far
         size_t due_count;
+        bool is_busy;  // something needs the next round on time
+        bool is_stale; // an event has been handled since this round began
     } round;
 };
 

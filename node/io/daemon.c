@@ -39,7 +39,7 @@ enum {
     CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
     DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
     DRAIN_POLL_COUNT = 50,
-    CLOCK_BEATS = 16, // heartbeats between checks of the kernel's clock synchronisation status
+    CLOCK_CHECK_MS = 16 * 1000, // time between checks of the kernel's clock synchronisation status
 };
 
 static const char store_name[] = STORE_FILE; // relative to DIR/net, the working directory
@@ -59,8 +59,8 @@ struct daemon {
     struct tcp tcp;
     struct timer timer;
     uv_poll_t store_poll;
-    uv_timer_t beat; // heartbeat timer; fires every second
-    uint64_t beat_count;
+    uv_timer_t beat; // heartbeat timer
+    uint64_t clock_checked_ms;
     uv_timer_t drain_timer;
     uv_prepare_t before_sleep;
     uv_signal_t terminate;
@@ -165,6 +165,8 @@ static void handle_event(struct feed *feed, struct event *event)
     event->wall_ms = clock_wall_ms();
     event->boottime_ns = clock_boottime_ns();
     event->gap_ms += gap_wake(&daemon->gap, event->boottime_ns);
+    const uint64_t suspended_ms = gap_suspended_ms(&daemon->gap, event->now_ms, event->boottime_ns);
+    event->gap_ms = MAX_OF(event->gap_ms, suspended_ms);
     core_step(daemon->core, event);
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
@@ -272,11 +274,14 @@ static void beat(uv_timer_t *timer)
     event.gap_ms = gap_wake(&daemon->gap, clock_boottime_ns());
     if (event.gap_ms >= GAP_REPORT_MS && daemon->is_loaded)
         feed_event(&daemon->feed, &event);
-    if (daemon->beat_count++ % CLOCK_BEATS == 0 && daemon->is_loaded)
+    const uint64_t now_ms = clock_now_ms();
+    if (now_ms - daemon->clock_checked_ms >= CLOCK_CHECK_MS && daemon->is_loaded) {
+        daemon->clock_checked_ms = now_ms;
         report_clock(daemon);
-    runner_peer_beat(&daemon->runner);
-    tcp_tick(&daemon->tcp, clock_now_ms());
-    memory_tick();
+    }
+    uv_timer_start(timer, beat, runner_peer_beat(&daemon->runner, core_is_idle(daemon->core)), 0);
+    tcp_tick(&daemon->tcp, now_ms);
+    memory_tick(now_ms);
 }
 
 // Runs before the loop blocks: arms the timer for the core's next deadline and flushes store writes.
@@ -290,6 +295,8 @@ static void before_sleep(uv_prepare_t *prepare)
     http_thread_set_next_due(daemon->http_thread, wall_ms);
     store_flush(daemon->store);
     throttle_output(daemon);
+    if (daemon->runner.is_idle && !core_is_idle(daemon->core))
+        uv_timer_start(&daemon->beat, beat, 0, 0); // shortens the runner's watchdog again
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;
     gap_sleep(&daemon->gap,
               clock_boottime_ns() + MIN_OF(gap_until_ms(&daemon->beat), until_core_ms) * 1000000u);
@@ -447,7 +454,8 @@ static void run(struct daemon *daemon, uint64_t generation)
             http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.auth, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
-    uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
+    daemon->clock_checked_ms = clock_now_ms();
+    uv_timer_start(&daemon->beat, beat, 0, 0);
     boot(daemon, generation);
     store_start(daemon->store);
     uv_poll_start(&daemon->store_poll, UV_READABLE, on_store_ready);

@@ -101,16 +101,18 @@ void runner_peer_send(struct runner_peer *peer, const struct frame *frame)
     update_poll(peer);
 }
 
-void runner_peer_beat(struct runner_peer *peer)
+uint64_t runner_peer_beat(struct runner_peer *peer, bool is_idle)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT};
+    peer->is_idle = is_idle && !peer->silent_beats;
+    const struct frame frame = {.kind = FRAME_HEARTBEAT, .is_idle = peer->is_idle};
     if (!peer->is_open || peer->is_lost)
-        return;
+        return RUNNER_PEER_BEAT_MS;
     runner_peer_send(peer, &frame);
     if (peer->is_reading && ++peer->silent_beats > RUNNER_PEER_SILENCE_COUNT)
         peer->error = "the runner is not responding";
     if (peer->error)
         mark_lost(peer, peer->error);
+    return peer->is_idle ? FRAME_IDLE_BEAT_MS : RUNNER_PEER_BEAT_MS;
 }
 
 void runner_peer_close(struct runner_peer *peer)

@@ -4,6 +4,7 @@
 // is lost, and this process exits, if the runner closes the socket, sends an invalid frame, or sends nothing
 // for RUNNER_PEER_SILENCE_COUNT heartbeats. The timeout counts our own heartbeats instead of clock time, so
 // it does not expire when both processes were suspended.
+// An idle node slows its heartbeats down, but only as long as the runner answers each of them.
 #ifndef NODE_IO_RUNNER_PEER_H
 #define NODE_IO_RUNNER_PEER_H
 
@@ -29,6 +30,7 @@ struct runner_peer {
     bool is_open;
     bool is_reading;
     bool is_lost;
+    bool is_idle;      // the last heartbeat announced that the next one may be late
     const char *error; // send error, reported at the next heartbeat; NULL if none
     unsigned silent_beats;
 };
@@ -38,7 +40,8 @@ int runner_peer_open(struct runner_peer *peer, uv_loop_t *loop, struct feed *fee
                      int descriptor) WARN_UNUSED;
 void runner_peer_start(struct runner_peer *peer);
 void runner_peer_send(struct runner_peer *peer, const struct frame *frame);
-void runner_peer_beat(struct runner_peer *peer); // call once per second
+// Sends a heartbeat and returns the time in ms until the next call. `is_idle` allows a long interval.
+uint64_t runner_peer_beat(struct runner_peer *peer, bool is_idle);
 // Stops sending and receiving. The socket stays open, because closing it would make the runner kill this
 // process before it has shut down.
 void runner_peer_close(struct runner_peer *peer);

@@ -55,7 +55,7 @@ void tcp_start(struct tcp *tcp);
 void tcp_connect(struct tcp *tcp, uint64_t stream, const struct address *to);
 void tcp_send(struct tcp *tcp, uint64_t stream, struct bytes data);
 void tcp_finish(struct tcp *tcp, uint64_t stream); // closes the stream after flushing it
-void tcp_tick(struct tcp *tcp, uint64_t now_ms);   // enforces timeouts; call once per second
+void tcp_tick(struct tcp *tcp, uint64_t now_ms);   // enforces timeouts; call on each heartbeat
 void tcp_close(struct tcp *tcp);
 
 #endif

@@ -10,8 +10,8 @@
 enum {
     MMAP_THRESHOLD_SIZE = 64 * 1024, // blocks of this size or larger use mmap
     HEAP_KEPT_SIZE = 64 * 1024,      // free space retained at the top of the heap
-    FIRST_RELEASE_S = 20,            // seconds until code pages are first released; startup is over by then
-    RELEASE_PERIOD_S = 60,
+    FIRST_RELEASE_MS = 20 * 1000,    // time until code pages are first released; startup is over by then
+    RELEASE_PERIOD_MS = 60 * 1000,
     STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
     STACK_RELEASE_SIZE = 64 * 1024,
 };
@@ -63,11 +63,14 @@ static void release_stack(void)
     (void)madvise((void *)(end - STACK_RELEASE_SIZE), STACK_RELEASE_SIZE, MADV_DONTNEED);
 }
 
-void memory_tick(void)
+void memory_tick(uint64_t now_ms)
 {
-    static unsigned tick_count;
-    if (++tick_count % RELEASE_PERIOD_S != FIRST_RELEASE_S)
+    static uint64_t release_ms;
+    if (!release_ms)
+        release_ms = now_ms + FIRST_RELEASE_MS;
+    if (now_ms < release_ms)
         return;
+    release_ms = now_ms + RELEASE_PERIOD_MS;
     release_stack();
     (void)dl_iterate_phdr(release_code, NULL);
 }

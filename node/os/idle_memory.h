@@ -10,9 +10,12 @@
 #ifndef NODE_OS_IDLE_MEMORY_H
 #define NODE_OS_IDLE_MEMORY_H
 
+#include <stdint.h>
+
 void memory_prepare(void); // tunes malloc; call at startup, before creating threads
 // Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work, not periodically.
 void memory_trim(void);
-void memory_tick(void); // releases unused code and stack pages; call every second on the main thread
+// Releases unused code and stack pages once a minute. Call on each heartbeat, on the main thread.
+void memory_tick(uint64_t now_ms);
 
 #endif

@@ -25,3 +25,12 @@ void gap_work(struct gap *gap, uint64_t cpu_ns)
 {
     gap->wake_ns += cpu_ns;
 }
+
+uint64_t gap_suspended_ms(struct gap *gap, uint64_t now_ms, uint64_t boottime_ns)
+{
+    const uint64_t boottime_ms = boottime_ns / 1000000;
+    const uint64_t expected_ms = gap->boottime_ms ? gap->boottime_ms + (now_ms - gap->now_ms) : boottime_ms;
+    gap->now_ms = now_ms;
+    gap->boottime_ms = boottime_ms;
+    return boottime_ms > expected_ms ? boottime_ms - expected_ms : 0;
+}

@@ -14,6 +14,7 @@
 struct gap {
     uint64_t wake_ns; // planned wake-up time, on CLOCK_BOOTTIME
     bool is_set;
+    uint64_t now_ms, boottime_ms; // both clocks at the last call of gap_suspended_ms, or 0
 };
 
 // Returns the time until the heartbeat timer fires, which is the longest that the event loop can sleep.
@@ -28,5 +29,8 @@ uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns);
 // Postpones the planned wake-up by `cpu_ns` of CPU time, so that slow processing is not mistaken for a
 // suspend.
 void gap_work(struct gap *gap, uint64_t cpu_ns);
+// Returns for how long the machine was suspended since the last call, during which the monotonic clock
+// stood still. Unlike gap_wake, this also sees a suspend that ended before the planned wake-up.
+uint64_t gap_suspended_ms(struct gap *gap, uint64_t now_ms, uint64_t boottime_ns);
 
 #endif

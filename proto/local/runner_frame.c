@@ -91,10 +91,11 @@ static void preflight(struct wire *wire, struct frame *frame)
     WIRE_NUMBER(wire, frame->preflight.number, 8);
 }
 
-static void accepts_starts(struct wire *wire, struct frame *frame)
+static void heartbeat(struct wire *wire, struct frame *frame)
 {
     wire_bool(wire, &frame->accepts_starts);
     wire_bool(wire, &frame->is_stopping);
+    wire_bool(wire, &frame->is_idle);
 }
 
 static void ok(struct wire *wire, struct frame *frame)
@@ -240,7 +241,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_FILE_SETTLED] = {cause, ok, batch},
     [FRAME_ZONE_REQUEST] = {name},
     [FRAME_RESUME] = {boottime},
-    [FRAME_HEARTBEAT] = {accepts_starts},
+    [FRAME_HEARTBEAT] = {heartbeat},
     [FRAME_PREFLIGHT] = {preflight, reason},
 };
 

@@ -10,6 +10,8 @@
 // ENDED if its command could not be executed, ended quickly without output, or was lost with an earlier
 // runner. Every START is answered with STARTED, ENDED or DENIED, however long that takes. Only DENIED, or an
 // ENDED without a start time, proves that the command did not run.
+// A HEARTBEAT with `is_idle` says that the network process may send the next one only after
+// FRAME_IDLE_BEAT_MS. The runner answers it at once, and may then be silent for as long.
 // Output stays in a run's pipes until it is on disk. The network process peeks at the pipes, sends
 // FRAME_SAVED, and peeks again only after FRAME_DRAINED. Both sides thus agree on the offsets, and a
 // restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has
@@ -154,6 +156,7 @@ enum {
     FRAME_REASON_SIZE = 160,
     FRAME_NAME_SIZE = 2 * NAME_SIZE,
     FRAME_ACK_COUNT_MAX = 1024,
+    FRAME_IDLE_BEAT_MS = 10 * 1000,
 };
 
 struct frame {
@@ -176,6 +179,7 @@ struct frame {
     enum frame_batch batch; // in a FILE_CHANGED frame; in FILE_SETTLED, whether to keep it
     bool is_stopping;       // in the runner's HEARTBEAT: the agent is being stopped
     bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts
+    bool is_idle;           // in the network process's HEARTBEAT: the next one may be late
     // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
     // runner is stopping
     uint8_t rule;

@@ -6,6 +6,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
+#include "node/core/event.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/late_claims.h"
@@ -34,6 +35,8 @@
 
 enum {
     INTERVAL_MS = 1000,
+    PRUNE_INTERVAL_MS = 60 * 1000,
+    DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
     STEP_JOB_COUNT = 1024,        // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000, // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
@@ -66,6 +69,31 @@ static void write_cursors(struct core *core, struct job *job)
     }
 }
 
+// Returns true if the node has work in progress whose timeouts the rounds enforce.
+static bool is_node_busy(const struct core *core)
+{
+    return core->runs.count || core->answers.count || core->takeovers.waiting_count ||
+           core->ledger.anti_entropy.is_walking || core->self.clock.query_until_ms ||
+           core->fleet.clone.seen_ms || stall_detection_is_busy(core);
+}
+
+// Returns true if a deferred round could delay a run of the job or the report of its health.
+static bool is_job_busy(const struct core *core, const struct job *job)
+{
+    const int64_t horizon_ms = core->self.wall_ms + DEFERRED_INTERVAL_MS;
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (job->pending.items[i].start_ms <= horizon_ms)
+            return true;
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        const uint64_t fill_in_ms = job->triggers[i].fill_in.next_ms;
+        if (fill_in_ms && fill_in_ms <= core->self.now_ms + DEFERRED_INTERVAL_MS)
+            return true;
+    }
+    return job->ownership.role == OWNER_STATE_TAKING || job->takeover.retry_ms || job->events.awaits_boot ||
+           job->health.wait_s ||
+           (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
+}
+
 static void maintain_job(struct core *core, struct job *job)
 {
     late_claims_tick(&core->ingest, job);
@@ -83,6 +111,7 @@ static void maintain_job(struct core *core, struct job *job)
     fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);
     blackout_skip_tick(&core->schedule, job);
+    core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
     jobs_tick(&core->ingest, job);
     struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
@@ -99,8 +128,10 @@ static void maintain_jobs(struct core *core)
         maintain_job(core, core->jobs.items[--left]);
     core->round.left_count = left;
     health_report_send(&core->schedule);
-    if (!left)
-        core->jobs.attempt_rows = core->round.due_count;
+    if (left)
+        return;
+    core->jobs.attempt_rows = core->round.due_count;
+    core->is_idle = !core->round.is_busy;
 }
 
 static void prune(struct core *core)
@@ -111,6 +142,8 @@ static void prune(struct core *core)
 
 static void start_round(struct core *core)
 {
+    const uint64_t previous_ms =
+        core->housekeeping_ms ? core->housekeeping_ms - INTERVAL_MS : core->self.now_ms;
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     // Recheck all postponed takeover requests from peers, as some may have expired
     takeover_answer_waiting(&core->takeovers, true);
@@ -140,9 +173,10 @@ static void start_round(struct core *core)
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
     remote_dispatch_offer(&core->schedule);
-    core->round = (struct core_round){.left_count = core->jobs.count};
+    core->round = (struct core_round){.left_count = core->jobs.count,
+                                      .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
-    if (core->self.now_ms / INTERVAL_MS % 60 == 0) {
+    if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
         retention_tick(&core->ledger);
         prune(core);
     }
@@ -156,4 +190,16 @@ void housekeeping_tick(struct core *core)
         maintain_jobs(core);
     else if (core->self.table.pruning && !core->self.effort.is_brief)
         prune(core);
+}
+
+void housekeeping_on_event(struct core *core, const struct event *event)
+{
+    const bool is_heartbeat = event->kind == EVENT_FRAME && event->is.frame.kind == FRAME_HEARTBEAT;
+    core->round.is_stale |= !is_heartbeat && event->kind != EVENT_CLOCK;
+}
+
+uint64_t housekeeping_deadline_ms(const struct core *core)
+{
+    const bool is_deferred = core->is_idle && !core->round.is_stale && !is_node_busy(core);
+    return core->housekeeping_ms + (is_deferred ? FRAME_IDLE_BEAT_MS : 0);
 }

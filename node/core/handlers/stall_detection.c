@@ -114,6 +114,14 @@ static bool check_links(struct core *core)
     return stall->has_no_links && (peer_count > 1 || stall->state == MEMBER_STALL_NO_LINKS);
 }
 
+bool stall_detection_is_busy(const struct core *core)
+{
+    const struct stall_detection *state = &core->stall_detection;
+    return core->fleet.stall.state || core->fleet.stall.request_ms ||
+           (core->self.storage == EVENT_STORAGE_OK && core->self.settled_ticket < core->self.outbox.ticket) ||
+           (state->gap_count && core->self.now_ms - state->gap_end_ms < STALL_AWAKE_MS);
+}
+
 void stall_detection_tick(struct core *core)
 {
     const enum member_stall before = core->fleet.stall.state;

@@ -43,5 +43,7 @@ void stall_detection_on_frame(struct core *core, const struct frame *frame);
 // Handles MESSAGE_ECHO. Returns false if it is malformed.
 bool stall_detection_on_echo(struct core *core, const struct node_id *from, struct bytes body);
 void stall_detection_tick(struct core *core); // call once per second
+// Returns true during a stall, and while a write, a request or a series of delays is being timed.
+bool stall_detection_is_busy(const struct core *core);
 
 #endif

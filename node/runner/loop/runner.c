@@ -516,7 +516,7 @@ static void tick(struct runner *runner)
         preflight_tick(&runner->preflight, now_ms);
         if (resolver_has_changed(runner->resolver))
             update_addresses(runner);
-        memory_tick();
+        memory_tick(now_ms);
     }
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
@@ -532,10 +532,21 @@ static void tick(struct runner *runner)
         child_resume(&runner->child);
 }
 
+// Returns the time by which the next beat must run. While both processes are idle, the beat waits for the
+// network process's heartbeat, so that one wake-up serves both. That process cannot slow down the checks of a
+// run.
+static uint64_t beat_deadline_ms(const struct runner *runner)
+{
+    const bool is_idle = runner->child.state == CHILD_UP && runner->child.is_idle &&
+                         !runner->processes.count &&
+                         runner->beat_at_ms > runner->active_ms + RUNNER_ACTIVE_MS;
+    return runner->beat_at_ms + (is_idle ? FRAME_IDLE_BEAT_MS : 0);
+}
+
 static uint64_t sleep_ms(const struct runner *runner)
 {
     uint64_t now_ms = clock_now_ms(), wake_ms = durable_start_deadline_ms(runner);
-    wake_ms = MIN_OF(wake_ms, runner->beat_at_ms);
+    wake_ms = MIN_OF(wake_ms, beat_deadline_ms(runner));
     wake_ms = MIN_OF(wake_ms, runner->report_at_ms);
     wake_ms = MIN_OF(wake_ms, processes_deadline_ms(&runner->processes));
     if (runner->wants_sweep)
@@ -571,6 +582,8 @@ static void poll_once(struct runner *runner)
     if (ready[3].revents)
         runner_reap(runner); // Reap commands that exited before their spawn thread had reported the start.
     detect_clock_jump(runner);
+    if (ready[0].revents || ready[2].revents || ready[4].revents)
+        runner->active_ms = clock_now_ms();
     if (ready[0].revents)
         read_signals(runner);
     if (ready[1].revents & POLLOUT && link_flush(&runner->child.link) != 0)

@@ -204,8 +204,9 @@ static void on_resume(struct runner *runner, const struct frame *frame)
 
 static void on_heartbeat(struct runner *runner, const struct frame *frame)
 {
-    (void)runner;
-    (void)frame; // a heartbeat has no content
+    runner->child.is_idle = frame->is_idle;
+    if (frame->is_idle && clock_now_ms() < runner->beat_at_ms) // otherwise the beat that is due answers
+        runner_heartbeat(runner);
 }
 
 typedef void handler(struct runner *runner, const struct frame *frame);
@@ -260,6 +261,8 @@ void runner_listen(struct runner *runner)
             child_kill(&runner->child, "it sent a malformed frame");
         } else {
             child_on_frame(&runner->child, clock_now_ms());
+            if (delivery.frame.kind != FRAME_HEARTBEAT)
+                runner->active_ms = runner->child.last_frame_ms;
             handle(runner, &delivery.frame);
         }
     }

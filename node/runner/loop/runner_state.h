@@ -21,8 +21,9 @@
 
 enum {
     RUNNER_BEAT_MS = 1000,
-    // If the runner is suspended for longer than this, it refuses starts until the network process sends
-    // RESUME.
+    RUNNER_ACTIVE_MS = 3000, // time after the last activity for which beats stay punctual
+                             // If the runner is suspended for longer than this, it refuses starts until the
+                             // network process sends RESUME.
     RUNNER_GAP_MS = 1000,
     // Delay before the start of a run is reported to the network process. Most runs end sooner, and then only
     // their result is sent. The delay grows by 1 ms for each run not yet reported, because concurrent starts
@@ -93,6 +94,7 @@ struct runner {
     size_t parked_count;
 
     uint64_t beat_at_ms;
+    uint64_t active_ms;     // time of the last signal, watcher report or frame other than a heartbeat
     int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
     uint64_t reserve_at_ms; // when to check that the file which reserves disk space still exists
     uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported

@@ -298,7 +298,9 @@ static int start(struct child *child, uint64_t now_ms)
 
 static uint64_t silence_ms(const struct child *child)
 {
-    return child->state == CHILD_STARTING ? CHILD_STARTUP_MS : CHILD_SILENCE_MS;
+    if (child->state == CHILD_STARTING)
+        return CHILD_STARTUP_MS;
+    return CHILD_SILENCE_MS + (child->is_idle ? FRAME_IDLE_BEAT_MS : 0);
 }
 
 bool child_tick(struct child *child, uint64_t now_ms)

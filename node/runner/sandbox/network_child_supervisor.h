@@ -11,7 +11,7 @@
 // options, and three open descriptors. It starts in DIR/net and, if the runner is root, as the owner of that
 // directory. Restarts back off exponentially from 0.1 s to 30 s; 60 s of uptime resets the delay. The exit
 // status (CHILD_STATUS_*) indicates whether a restart can help. A child that sends nothing for 5 s (20 s at
-// startup) is killed, which loses no state.
+// startup, 15 s after an idle heartbeat) is killed, which loses no state.
 #ifndef NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
 #define NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
 
@@ -64,6 +64,7 @@ struct child {
     pid_t pid;        // valid in all states except DOWN
     struct link link; // valid in STARTING and UP
     bool is_stopping; // the child will not be restarted
+    bool is_idle;     // its last heartbeat announced that the next one may be late
     uint64_t stop_at_ms;
     uint64_t kill_at_ms; // when to send SIGKILL in the ENDING state, or UINT64_MAX if already sent
     int exit_status;     // exit status of the last child, or -1 if there was none or a signal killed it

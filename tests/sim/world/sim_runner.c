@@ -126,7 +126,9 @@ static void beat(struct sim *sim, void *context, uint64_t number)
     if (!runner->is_running || number != runner->number)
         return;
     if (!is_paused(runner)) {
-        send_heartbeat(runner);
+        // An idle core gets no heartbeats at all, so that only its own deadlines wake it.
+        if (!runner->node->core || !core_is_idle(runner->node->core))
+            send_heartbeat(runner);
         try_parked(runner);
     }
     sim_after(sim, HEARTBEAT_MS, beat, runner, number);

@@ -79,9 +79,9 @@ static void our_frames_reach_the_runner(void **state)
     (void)state;
     const struct frame frame = {.kind = FRAME_RESUME};
     runner_peer_send(&peer, &frame);
-    runner_peer_beat(&peer);
+    runner_peer_beat(&peer, false);
     assert_int_equal(count_received(FRAME_RESUME), 1);
-    runner_peer_beat(&peer);
+    runner_peer_beat(&peer, false);
     assert_int_equal(count_received(FRAME_HEARTBEAT), 1);
 }
 
@@ -136,7 +136,7 @@ static void a_runner_that_closes_is_lost(void **state)
     assert_string_equal(lost, "the runner has exited");
     const struct frame frame = {.kind = FRAME_RESUME};
     runner_peer_send(&peer, &frame); // sending after the loss is harmless
-    runner_peer_beat(&peer);
+    runner_peer_beat(&peer, false);
 }
 
 static void invalid_frame_ends_the_connection(void **state)
@@ -154,22 +154,35 @@ static void a_silent_runner_is_lost_after_five_beats(void **state)
     (void)state;
     runner_peer_start(&peer);
     for (int i = 0; i < RUNNER_PEER_SILENCE_COUNT; i++)
-        runner_peer_beat(&peer);
+        runner_peer_beat(&peer, false);
     assert_null(lost);
     send_frame(FRAME_HEARTBEAT); // resets the timeout at the last moment
     support_feed_run(&feed, EVENT_FRAME, 1);
     for (int i = 0; i < RUNNER_PEER_SILENCE_COUNT; i++)
-        runner_peer_beat(&peer);
+        runner_peer_beat(&peer, false);
     assert_null(lost);
-    runner_peer_beat(&peer);
+    runner_peer_beat(&peer, false);
     assert_non_null(strstr(lost, "not responding"));
+}
+
+static void heartbeats_are_slow_only_while_the_runner_answers(void **state)
+{
+    (void)state;
+    runner_peer_start(&peer);
+    assert_int_equal(runner_peer_beat(&peer, true), FRAME_IDLE_BEAT_MS);
+    send_frame(FRAME_HEARTBEAT);
+    support_feed_run(&feed, EVENT_FRAME, 1);
+    assert_int_equal(runner_peer_beat(&peer, true), FRAME_IDLE_BEAT_MS);
+    for (int i = 0; i < RUNNER_PEER_SILENCE_COUNT; i++)
+        assert_int_equal(runner_peer_beat(&peer, true), RUNNER_PEER_BEAT_MS);
+    assert_non_null(lost);
 }
 
 static void timeout_does_not_run_before_start(void **state)
 {
     (void)state;
     for (int i = 0; i < 3 * RUNNER_PEER_SILENCE_COUNT; i++)
-        runner_peer_beat(&peer);
+        runner_peer_beat(&peer, false);
     assert_null(lost);
 }
 
@@ -184,6 +197,7 @@ int main(void)
         TEST(a_runner_that_closes_is_lost),
         TEST(invalid_frame_ends_the_connection),
         TEST(a_silent_runner_is_lost_after_five_beats),
+        TEST(heartbeats_are_slow_only_while_the_runner_answers),
         TEST(timeout_does_not_run_before_start),
     };
     signal(SIGPIPE, SIG_IGN);

@@ -109,9 +109,22 @@ static void new_poll_handle_does_not_shorten_planned_sleep(void **state)
     close(ends[1]);
 }
 
+static void suspend_within_a_long_sleep_is_measured(void **state)
+{
+    (void)state;
+    const uint64_t second_ns = 1000000000;
+    struct gap gap = {0};
+    assert_int_equal(gap_suspended_ms(&gap, 1000, 50 * second_ns), 0);
+    gap_sleep(&gap, 60 * second_ns);
+    assert_int_equal(gap_wake(&gap, 56 * second_ns), 0);
+    assert_int_equal(gap_suspended_ms(&gap, 3000, 56 * second_ns), 4000);
+    assert_int_equal(gap_suspended_ms(&gap, 13001, 66 * second_ns), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(suspend_within_a_long_sleep_is_measured),
         cmocka_unit_test(waking_in_time_is_no_gap),
         cmocka_unit_test(late_wakeup_is_reported_once),
         cmocka_unit_test(stop_between_events_is_a_gap),
