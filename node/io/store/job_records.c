@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/schema.h"
+
 static void emit_list(struct result_set *set, struct bytes list)
 {
     result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
@@ -274,8 +276,8 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
 
 int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_ledger)
 {
-    return database_number(database, "SELECT row FROM ledger WHERE id = ?1",
-                           SQL_VALUES(SQL_BYTES(bytes_of(id, HASH_SIZE))), ret_ledger);
+    return database_number(database, SCHEMA_FIND_LEDGER, SQL_VALUES(SQL_BYTES(bytes_of(id, HASH_SIZE))),
+                           ret_ledger);
 }
 
 int job_records_find(struct result_set *set, const struct effect_query *query)
@@ -298,9 +300,8 @@ int job_records_missing(struct result_set *set, const struct effect_query *query
     for (size_t at = 0; at + HASH_SIZE <= query->ids.size && !outcome; at += HASH_SIZE) {
         struct bytes id = bytes_of(query->ids.data + at, HASH_SIZE);
         int64_t ledger = 0;
-        outcome =
-            database_number(set->database, "SELECT row FROM ledger WHERE id = ?1 AND id NOT IN incomplete",
-                            SQL_VALUES(SQL_BYTES(id)), &ledger);
+        outcome = database_number(set->database, SCHEMA_FIND_LEDGER " AND id NOT IN incomplete",
+                                  SQL_VALUES(SQL_BYTES(id)), &ledger);
         if (!outcome && !ledger)
             buffer_add(&missing, id.data, id.size);
     }

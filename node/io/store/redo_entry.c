@@ -40,7 +40,6 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         buffer_add(out, &write->record, sizeof write->record);
         buffer_add_u64(out, write->stamp);
         buffer_add_u8(out, write->record_kind);
-        buffer_add_u8(out, write->is_foreign);
         add_bytes(out, write->envelope);
         return true;
     case EFFECT_WRITE_EVENT_LOG:
@@ -71,7 +70,6 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
         reader_copy(reader, &write.record, sizeof write.record);
         write.stamp = reader_u64(reader);
         write.record_kind = reader_u8(reader);
-        write.is_foreign = reader_u8(reader) != 0;
         write.envelope = read_bytes(reader);
         break;
     case EFFECT_WRITE_EVENT_LOG:

@@ -1,4 +1,6 @@
 // redo_entry.h - the encoding of a write in the redo log. A change to it needs a new schema version.
+//
+// `is_foreign` is left out: a logged record has passed its signer's quota, and a replay must not drop it.
 #ifndef NODE_IO_STORE_REDO_ENTRY_H
 #define NODE_IO_STORE_REDO_ENTRY_H
 

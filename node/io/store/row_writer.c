@@ -128,15 +128,14 @@ static int add_entry(struct database *database, const struct decoded_record *rec
     return add_item(database, record, index, ledger);
 }
 
-// Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
+// Inserts a record that is not stored yet. Sets `*ret_ledger` to the new row.
 static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
     int outcome = database_run(
-        database, "INSERT OR IGNORE INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",
+        database, "INSERT INTO ledger (id, kind, envelope) VALUES (?1, ?2, ?3)",
         SQL_VALUES(SQL_HASH(record->id), SQL_NUMBER(record->envelope.kind), SQL_BYTES(record->envelope.raw)));
     if (!outcome)
-        *ret_ledger =
-            sqlite3_changes(database->connection) ? sqlite3_last_insert_rowid(database->connection) : 0;
+        *ret_ledger = sqlite3_last_insert_rowid(database->connection);
     return outcome;
 }
 
@@ -167,15 +166,6 @@ int writer_drop_empty(struct database *database, int64_t ledger)
     return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
-// Finds a record that is already stored and clears its `incomplete` mark, so that items which were deleted
-// after a clock jump are inserted again.
-static int find_to_repair(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
-{
-    int outcome =
-        database_run(database, "DELETE FROM incomplete WHERE id = ?1", SQL_VALUES(SQL_HASH(record->id)));
-    return outcome ? outcome : job_records_row(database, record->id.b, ret_ledger);
-}
-
 // Stores a ledger record and its items. Ignores an undecodable record; the core has already validated it.
 static int add_ledger(struct database *database, const struct effect_write *write)
 {
@@ -185,14 +175,14 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     if (!record)
         return 0;
     int64_t ledger = 0;
-    int outcome = insert_record(database, record, &ledger);
-    if (!outcome && ledger && write->is_foreign && !within_quota(database, record)) {
-        // The signer is over its quota, so delete the record that was just inserted
-        outcome = writer_drop_empty(database, ledger);
+    int outcome = job_records_row(database, record->id.b, &ledger);
+    if (ledger && has_items(record)) // items that were deleted after a clock jump are inserted again
+        outcome =
+            database_run(database, "DELETE FROM incomplete WHERE id = ?1", SQL_VALUES(SQL_HASH(record->id)));
+    else if (ledger)
         ledger = 0;
-    } else if (!outcome && !ledger && has_items(record)) {
-        outcome = find_to_repair(database, record, &ledger);
-    }
+    else if (!outcome && (!write->is_foreign || within_quota(database, record)))
+        outcome = insert_record(database, record, &ledger);
     for (size_t i = 0; ledger && i < record->items.count && !outcome; i++)
         outcome = add_entry(database, record, i, ledger);
     decoded_record_release(record);

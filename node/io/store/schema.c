@@ -11,7 +11,7 @@ static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
 
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 
-enum { VERSION = 10 };
+enum { VERSION = 11 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -25,8 +25,9 @@ static const char TABLES[] =
     " number INTEGER NOT NULL, stamp INTEGER NOT NULL, envelope BLOB NOT NULL, UNIQUE (stamp, id));"
     "CREATE INDEX record_order ON record (kind, number);"
 
-    "CREATE TABLE ledger (row INTEGER PRIMARY KEY, id BLOB NOT NULL UNIQUE, kind INTEGER NOT NULL,"
+    "CREATE TABLE ledger (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
     " envelope BLOB NOT NULL);"
+    "CREATE INDEX ledger_id ON ledger (" SCHEMA_PARTITION ", substr(id, 1, 6));"
     "CREATE INDEX ledger_cursor ON ledger (kind) WHERE kind = 68;"
 
     // `first` and `last` are the due times covered. For manual and event-triggered runs, both are the time of

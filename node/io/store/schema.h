@@ -18,6 +18,16 @@
 
 #include "proto/base/base.h"
 
+// Ids are hashes, so in a plain index each new ledger record would change a different page, and a large
+// database would write 5 kB for it. The index therefore has 16 partitions, of which one takes the next 16,384
+// records (Graefe, "Sorting and Indexing with Partitioned B-Trees", 2003), and holds only a prefix of the id.
+#define SCHEMA_PARTITION "((row >> 14) & 15)"
+// Selects the row of the ledger record with id ?1. The index does not enforce that there is only one.
+#define SCHEMA_FIND_LEDGER                                                                                   \
+    "SELECT row FROM ledger INDEXED BY ledger_id WHERE " SCHEMA_PARTITION                                    \
+    " IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15) AND substr(id, 1, 6) = substr(?1, 1, 6) "    \
+    "AND +id = ?1"
+
 struct database;
 
 size_t schema_version(void);

@@ -61,7 +61,6 @@ static int replay(struct transaction *transaction)
     struct effect_write write;
     int outcome = redo_log_read(&transaction->log, &entries);
     struct reader reader = reader_of(buffer_view(&entries));
-    quota_deinit(&transaction->database->quota); // the writes must not count twice
     while (!outcome && reader.rest.size)
         outcome = redo_entry_decode(&reader, &write) ? writer_perform(transaction->database, &write)
                                                      : STORE_CORRUPT;

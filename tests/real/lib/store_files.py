@@ -11,7 +11,7 @@ SECTOR_SIZE = 512
 LEDGER, SEGMENT, EVENT_LOG, META = 2, 3, 4, 5  # enum effect_write_kind
 # The fields of an entry (node/io/store/redo_entry.c): a size in bytes, or None for a field that starts with its size.
 FIELDS = {EVENT_LOG: (None, 56, None), META: (None, None)}
-RECORD_FIELDS = (42, None)
+RECORD_FIELDS = (41, None)
 
 
 def logged_ids(log):

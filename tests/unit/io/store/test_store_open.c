@@ -139,6 +139,25 @@ static void a_record_is_stored_once_and_stays_until_it_is_dropped(void **state)
     assert_int_equal(count_records(), 1);
 }
 
+static void a_duplicate_is_found_in_every_partition_of_the_index(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence due = support_due("a", SUPPORT_WALL_MS);
+    const struct ledger_claim claim = support_claim(&due);
+    for (int i = 0; i < 18; i++) {
+        sqlite3 *connection;
+        support_store_claim(fixture, &claim);
+        support_store_close(fixture);
+        assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
+        assert_int_equal(sqlite3_exec(connection, "DELETE FROM item; UPDATE ledger SET row = row + 16384",
+                                      NULL, NULL, NULL),
+                         SQLITE_OK);
+        assert_int_equal(sqlite3_changes(connection), 1);
+        sqlite3_close(connection);
+        support_store_open(fixture);
+    }
+}
+
 static void two_processes_do_not_share_a_store(void **state)
 {
     (void)state;
@@ -213,6 +232,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_damaged_file_is_refused_with_advice),
         TEST(a_database_of_another_version_is_refused),
+        TEST(a_duplicate_is_found_in_every_partition_of_the_index),
         TEST(two_processes_do_not_share_a_store),
         TEST(wal_index_creates_no_shm_file),
         TEST(a_record_is_stored_once_and_stays_until_it_is_dropped),
