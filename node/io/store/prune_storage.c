@@ -23,6 +23,12 @@ enum {
     "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " NEAR_END                           \
     ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 AND " FAR_END "))"
 
+// True if item `i` belongs to a block of claims whose last due time the job has not reached.
+#define IN_OPEN_BLOCK                                                                                        \
+    "EXISTS (SELECT 1 FROM item c WHERE c.kind = 64 AND c.count > 1 AND " SERIES_SAME(                       \
+        c, i) " AND " SERIES_MEETS(c, i) " AND NOT EXISTS (SELECT 1 FROM item e WHERE e.job = c.job AND "    \
+                                         "e.last >= c.last AND e.kind <> 64))"
+
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
@@ -276,8 +282,8 @@ static int shorten_longest(struct database *database, int64_t long_count, size_t
 
 static int drop_oldest_items(struct database *database, int64_t count_max, size_t *ret_count)
 {
-    static const char sql[] =
-        "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " ORDER BY ledger, position LIMIT ?1";
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " AND NOT " IN_OPEN_BLOCK
+                              " ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
@@ -320,6 +326,8 @@ static int enforce_size_limit(struct database *database, uint64_t size_max_bytes
         // Output goes first only if it is what fills the database.
         if (!outcome && (uint64_t)output_bytes < used / 3)
             outcome = shorten_longest(database, 2 * batch_count, &count);
+        if (!outcome && !count && (uint64_t)output_bytes < used / 8)
+            outcome = drop_oldest_items(database, batch_count, &count);
         if (!outcome && !count)
             outcome = drop_oldest_output(database, (batch_count + 7) / 8, &count);
         if (!outcome && !count)

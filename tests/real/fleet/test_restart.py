@@ -169,14 +169,16 @@ class Restart(fleet_case.FleetCase):
     def test_incompatible_versions_are_reported(self):
         """Pose as an agent of an incompatible version."""
         path = f"{self.one.directory}/runner/restart"
+        with open(f"{self.one.directory}/net/katydid.db", "rb") as database:
+            schema = int.from_bytes(database.read(64)[60:], "big")  # PRAGMA user_version
         os.unlink(path)
         self.assertRegex(self.one.run("restart", status=fleet.FAILED).stderr, r"^.*cannot hand over its running jobs.*\n$")
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
             listener.bind(path)
             listener.listen()
-            for offer, why in (("998 999 8 9.0  katydid agent", "differ too much"),
+            for offer, why in ((f"998 999 {schema} 9.0  katydid agent", "differ too much"),
                                ("1 999 999 9.0 more  katydid agent", "cannot read"),
-                               ("1 999 8 9.0 more  katydid agent --warp", "does not accept")):
+                               (f"1 999 {schema} 9.0 more  katydid agent --warp", "does not accept")):
                 asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
                                           env=self.fleet.environment)
                 with listener.accept()[0] as call:

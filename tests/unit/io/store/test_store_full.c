@@ -428,6 +428,33 @@ static void store_never_fills_a_disk_of_one_megabyte(void **state)
     wait_for(EVENT_STORAGE_OK);
 }
 
+// The claim and its first result are the oldest items, but nine of its due times are still to come.
+static void size_limit_spares_open_claims_and_the_last_output(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    const struct ledger_occurrence due = support_due("block", SUPPORT_WALL_MS);
+    const struct ledger_result result = support_result(&due, LEDGER_OK);
+    struct ledger_claim claim = support_claim(&due);
+    claim.count = 10;
+    claim.step_ms = 1000;
+    fixture.options.size_max_bytes = 256 * 1024;
+    open_store();
+    support_store_claim(&fixture, &claim);
+    support_store_result(&fixture, &result);
+    put_output(0, EFFECT_WRITE_MAY);
+    for (int64_t number = 0; !fixture.space.dropped_count; number++)
+        put_run(number, 100);
+    struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/block", .limit = 100};
+    support_store_query(&fixture, &query, &rows);
+    assert_int_equal(rows.count, 2);
+    support_rows_deinit(&rows);
+    query = (struct effect_query){.query = 2, .kind = EFFECT_QUERY_SEGMENTS, .run = {.b = {3}}};
+    support_store_query(&fixture, &query, &rows);
+    assert_int_equal(rows.count, 1);
+    support_rows_deinit(&rows);
+}
+
 static void size_limit_yields_to_other_files(void **state)
 {
     (void)state;
@@ -446,6 +473,7 @@ int main(void)
         TEST(long_wal_does_not_exhaust_the_reserve_space),
         TEST(logged_writes_survive_a_failed_commit_and_a_restart),
         TEST(store_never_fills_a_disk_of_one_megabyte),
+        TEST(size_limit_spares_open_claims_and_the_last_output),
         TEST(size_limit_yields_to_other_files),
         TEST(freed_space_is_detected),
         TEST(store_starts_on_full_disk_without_reserve),
