@@ -235,7 +235,7 @@ static void perform(struct core *core, const struct gossip_output *output)
     switch (output->kind) {
     case GOSSIP_SEND:
         if (output->over_stream)
-            links_send(&core->net, &output->node, MESSAGE_PROBE, output->data);
+            links_send_probe(&core->net, &output->node, output->data);
         else if (output->is_elsewhere)
             peers_send_elsewhere(&core->net, &output->node, &output->address, output->data);
         else

@@ -278,12 +278,16 @@ static void serve_link(struct core *core, struct link *link)
         served = link->requests.size - reader.rest.size;
     }
     buffer_drop_front(&link->requests, served);
+    core->net.links.has_requests |= link->requests.size > 0;
     if (!link->requests.size)
         buffer_deinit(&link->requests);
 }
 
 void peer_input_serve(struct core *core)
 {
+    if (!core->net.links.has_requests)
+        return;
+    core->net.links.has_requests = false;
     for (size_t i = core->net.links.count; i-- > 0;)
         if (i < core->net.links.count && core->net.links.items[i]->requests.size)
             serve_link(core, core->net.links.items[i]);
@@ -412,6 +416,7 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
     link->is_shared |= type != MESSAGE_REPLY;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
+        core->net.links.has_requests = true;
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_RELAY && links_is_relayed(link))

@@ -312,6 +312,10 @@ static bool await_replicas(struct schedule *schedule, struct remote_dispatch_ite
 
 static bool advance_item(struct schedule *schedule, struct remote_dispatch_item *item)
 {
+    // This runs after every event, and the tasks of a large batch may wait for sockets for some seconds.
+    const struct path *path = item->is_unsent ? paths_find(schedule->net, &item->claim.executor) : NULL;
+    if (path && path->count && path->is_postponed && item->state == REMOTE_DISPATCH_SENT)
+        return true;
     if (item->is_unsent)
         paths_search(schedule->net, &item->claim.executor, false);
     if (item->state == REMOTE_DISPATCH_CLAIMED)

@@ -5,6 +5,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
+#include "node/core/transport/socket_budget.h"
 #include "proto/base/address.h"
 #include "proto/base/ids.h"
 
@@ -64,19 +65,21 @@ void connection_limit_accepted(struct net *net, struct link *link)
     link->is_from_member = is_from_member(net, &source);
     evict_one(net, &source, CONNECTION_LIMIT_UNAUTH_PER_SOURCE);
     evict_one(net, NULL, CONNECTION_LIMIT_UNAUTH);
+    struct link *victim =
+        socket_count(net) > SOCKET_BUDGET_COUNT ? socket_find_least_needed(net, false, NULL) : NULL;
+    if (victim)
+        links_close(net, victim);
 }
 
 void connection_limit_authenticated(struct net *net, const struct link *link)
 {
-    struct link *oldest_of_node = NULL, *oldest = NULL;
+    struct link *oldest_of_node = NULL;
     size_t of_node = 0, count = 0;
     for (size_t i = 0; i < net->links.count; i++) {
         struct link *other = net->links.items[i];
         if (!other->is_inbound || !other->is_open)
             continue;
         count += !links_is_relayed(other);
-        if (other != link && !links_is_relayed(other) && (!oldest || other->used_ms < oldest->used_ms))
-            oldest = other;
         if (!node_id_equal(&other->node, &link->node))
             continue;
         of_node++;
@@ -86,5 +89,5 @@ void connection_limit_authenticated(struct net *net, const struct link *link)
     if (of_node > CONNECTION_LIMIT_PER_NODE)
         links_close(net, oldest_of_node);
     else if (count > CONNECTION_LIMIT_AUTH)
-        links_close(net, oldest);
+        links_close(net, socket_find_least_needed(net, true, link));
 }

@@ -3,8 +3,8 @@
 // Unauthenticated connections are limited per source (an IPv4 address or IPv6 /64) and in total. Above a
 // limit one is closed, preferring addresses where no fleet node is known and then the oldest, since a real
 // handshake is quick. Authenticated connections are limited per node and in total; the least recently used is
-// closed. Relayed links need no socket and count only per node. Outbound connections are not counted and have
-// their own reserve (LIMIT_ACCEPTED_STREAM_COUNT_MAX).
+// closed. Relayed links need no socket and count only per node. For outbound connections and the total, see
+// socket_budget.h.
 #ifndef NODE_CORE_TRANSPORT_CONNECTION_LIMIT_H
 #define NODE_CORE_TRANSPORT_CONNECTION_LIMIT_H
 

@@ -10,6 +10,7 @@
 #include "node/core/transport/link_monitor.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/relayed_links.h"
+#include "node/core/transport/socket_budget.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -47,14 +48,12 @@ struct link *links_find(const struct net *net, uint64_t id)
     return NULL;
 }
 
-bool links_is_relayed(const struct link *link)
+size_t links_dial_count(const struct net *net)
 {
-    return !node_id_is_zero(&link->via);
-}
-
-bool links_is_dialing(const struct link *link)
-{
-    return !link->is_open && !link->is_inbound && !links_is_relayed(link);
+    size_t count = 0;
+    for (size_t i = 0; i < net->links.count; i++)
+        count += links_is_dialing(net->links.items[i]);
+    return count;
 }
 
 // Of a node's links, the one with the highest preference is used.
@@ -211,6 +210,15 @@ bool links_address(const struct net *net, const struct node_id *node, struct add
            fleet_address(net->fleet, node, ret_address);
 }
 
+bool links_reserve_socket(struct net *net)
+{
+    struct link *victim = NULL;
+    const bool has_room = socket_find_room(net, &victim);
+    if (victim)
+        links_close(net, victim);
+    return has_room;
+}
+
 struct link *links_dial(struct net *net, const struct node_id *node)
 {
     struct address address;
@@ -279,6 +287,15 @@ bool links_send(struct net *net, const struct node_id *node, enum message_type t
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
     return send(net, node, type, body, true);
+}
+
+void links_send_probe(struct net *net, const struct node_id *node, struct bytes packet)
+{
+    const struct node_id relay = paths_known_relay(net, node);
+    if (!socket_is_fleet_large(net) || links_is_open(net, node) || !node_id_is_zero(&relay))
+        (void)links_send(net, node, MESSAGE_PROBE, packet);
+    else if (links_dial_count(net) < LINKS_PROBE_DIAL_COUNT_MAX && links_may_send(net, node, MESSAGE_PROBE))
+        (void)links_send_direct(net, node, MESSAGE_PROBE, packet);
 }
 
 bool links_is_open(const struct net *net, const struct node_id *node)

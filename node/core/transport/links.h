@@ -23,6 +23,7 @@ struct net;
 enum {
     LINKS_IDLE_MS = 60 * 1000,
     LINKS_SLOW_IDLE_MS = 150 * 1000, // if either end is slow; longer than any keepalive interval
+    LINKS_PROBE_DIAL_COUNT_MAX = 16,
     LINKS_FLOOD_BYTES = 512 * 1024,
 };
 
@@ -66,6 +67,7 @@ struct links {
     struct link **items; // owned
     size_t count, capacity;
     struct link *closed; // owned; list of the links closed while handling the current event
+    bool has_requests;   // some link may have deferred requests
     uint64_t next_id;    // last id assigned to an outbound link; these ids are odd
 };
 
@@ -85,6 +87,10 @@ bool links_may_send(const struct net *net, const struct node_id *node, enum mess
 // Like links_send(), but never sends through a relay node.
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type,
                        struct bytes body);
+// Sends a gossip packet over a link. In a large fleet, where a partition fails hundreds of probes at once,
+// this searches for no new relay, and dials only while fewer than LINKS_PROBE_DIAL_COUNT_MAX dials are in
+// progress.
+void links_send_probe(struct net *net, const struct node_id *node, struct bytes packet);
 // Opens a link to the node at `address`, unless a link to it is already open.
 void links_connect(struct net *net, const struct node_id *node, const struct address *address);
 // Dials `address` only to learn which node listens there (discovery_on_key()).
@@ -110,8 +116,22 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator);
 // Gets the address at which the node is dialled. Returns false if its address or key is unknown.
 bool links_address(const struct net *net, const struct node_id *node, struct address *ret_address);
 struct link *links_dial(struct net *net, const struct node_id *node); // NULL if links_address() fails
-bool links_is_dialing(const struct link *link); // true for a direct, outbound link that is not open yet
-bool links_is_relayed(const struct link *link);
+// Returns whether this node may open another connection now. May close one other link for it
+// (socket_budget.h).
+bool links_reserve_socket(struct net *net);
+
+static inline bool links_is_relayed(const struct link *link)
+{
+    return !node_id_is_zero(&link->via);
+}
+
+// Returns true for a direct, outbound link that is not open yet.
+static inline bool links_is_dialing(const struct link *link)
+{
+    return !link->is_open && !link->is_inbound && !links_is_relayed(link);
+}
+
+size_t links_dial_count(const struct net *net); // the number of such links
 // Sends a message on this link, which must be open.
 void links_send_on(struct net *net, struct link *link, enum message_type type, struct bytes body);
 void links_write(struct net *net, struct link *link); // sends the stream's pending output

@@ -2,11 +2,13 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/random.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/link_monitor.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/relayed_links.h"
+#include "node/core/transport/socket_budget.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -86,10 +88,26 @@ static struct link *find_dial(const struct net *net, const struct node_id *node)
     return NULL;
 }
 
+// Starts the search over after a random delay of up to `window_ms`.
+static void postpone(struct net *net, struct path *path, uint64_t window_ms)
+{
+    path->is_postponed = true;
+    path->round = ROUND_DIAL;
+    path->round_ms = net->self->now_ms + 1 + random_below(&net->self->random, window_ms);
+    paths_wake(net, path->round_ms);
+}
+
 static void dial(struct net *net, struct path *path)
 {
-    if (!find_dial(net, &path->node) && links_dial(net, &path->node))
+    path->is_postponed = false;
+    if (find_dial(net, &path->node))
+        return;
+    if (!links_reserve_socket(net)) {
+        if (path->round == ROUND_DIAL) // later rounds go on with the other ways
+            postpone(net, path, SOCKET_BUDGET_IDLE_MS);
+    } else if (links_dial(net, &path->node)) {
         path->dialed_ms = net->self->now_ms;
+    }
 }
 
 // The request goes to the source of the node's last datagram, because a NAT forwards only that address.
@@ -132,6 +150,10 @@ static bool is_dial_only(const struct net *net, const struct node_id *node)
 
 static void run_round(struct net *net, struct path *path)
 {
+    if (path->is_postponed)
+        dial(net, path);
+    if (path->is_postponed)
+        return;
     const unsigned round = path->round++;
     path->tried_ms = net->self->now_ms;
     const bool is_slow = fleet_pace(net->fleet, &path->node) != PROFILE_LAN;
@@ -152,7 +174,10 @@ static void run_round(struct net *net, struct path *path)
     const unsigned head_start = fleet_is_outbound_only(net->fleet, &path->node);
     if (round + head_start >= ROUND_DIAL_BACK)
         request_dial_back(net, path);
-    if (round + head_start >= ROUND_RELAY && may_use_relay(path))
+    // Probes have already searched for a relay to a suspect. Hundreds of nodes need not repeat that.
+    const bool is_futile =
+        socket_is_fleet_large(net) && fleet_state_of(net->fleet, &path->node) == FLEET_SUSPECT;
+    if (round + head_start >= ROUND_RELAY && may_use_relay(path) && !is_futile)
         relay_search(net, path);
 }
 
@@ -267,18 +292,16 @@ static void on_direct_open(struct net *net, struct path *path, const struct link
     bool is_requested = is_recent(net, path->requested_ms, PATHS_QUEUE_MS) || !node_id_is_zero(&path->via);
     gossip_set_linked(net->fleet->gossip, &path->node, true);
     reachability_on_open(net, link, is_requested);
+    path->busy_count = 0;
     path->via = (struct node_id){0};
     path->redial_ms = path->redial_delay_ms = 0;
 }
 
 static void redial(struct net *net, struct path *path)
 {
-    size_t dial_count = 0;
     if (net->self->now_ms < path->redial_ms || links_find_working(net, &path->node, true))
         return;
-    for (size_t i = 0; i < net->links.count; i++)
-        dial_count += links_is_dialing(net->links.items[i]);
-    if (dial_count >= PATHS_REDIAL_COUNT_MAX)
+    if (links_dial_count(net) >= PATHS_REDIAL_COUNT_MAX)
         return;
     path->redial_delay_ms =
         MIN_OF(MAX_OF(2 * path->redial_delay_ms, (uint64_t)PATHS_REDIAL_MS), (uint64_t)PATHS_REDIAL_MS_MAX);
@@ -319,6 +342,10 @@ void paths_on_closed(struct net *net, const struct link *link)
             (struct node_id){0}; // nothing redials the node now, but probes notice when the route changes
     if (!path || !links_is_dialing(link))
         return;
+    if (path->count && path->busy_count < PATHS_BUSY_COUNT_MAX && socket_was_peer_busy(net, link)) {
+        postpone(net, path, (uint64_t)PATHS_STAGGER_MS << ++path->busy_count);
+        return;
+    }
     path->failed_ms = net->self->now_ms;
     if (is_dial_only(net, &link->node) && !links_find_node(net, &link->node)) {
         clear_queue(path);

@@ -11,6 +11,10 @@
 // for a node that announces that it is outbound-only (reachability.h). An offline node is only dialled, so
 // that it causes no other traffic.
 //
+// A dial is postponed while this node has no free socket, and repeated with random exponential backoff if the
+// other node is busy (socket_budget.h). The other ways wait meanwhile, since they would only add to the
+// load.
+//
 // Both ends of a relayed link dial each other, at once and then with exponential backoff. A relayed link is
 // therefore also a request to dial back, and a direct link takes over as soon as one is possible.
 //
@@ -32,8 +36,9 @@ enum {
     PATHS_ROUND_MS = 1000,       // interval between the later rounds of a search
     PATHS_QUEUE_MS = 5000,       // a message that finds no link for this long is dropped; its sender retries
     PATHS_QUEUE_SIZE_MAX = 4 * 1024 * 1024, // bytes per node; a larger queue is dropped
-    PATHS_PAUSE_MS = 15000, // searches that are less than this apart count as one period of unreachability
-    PATHS_REDIAL_MS = 5000, // first delay before a node that is reached through a relay is dialled again
+    PATHS_PAUSE_MS = 15000,   // searches that are less than this apart count as one period of unreachability
+    PATHS_REDIAL_MS = 5000,   // first delay before a node that is reached through a relay is dialled again
+    PATHS_BUSY_COUNT_MAX = 4, // backoffs in a row, after which a node no longer counts as merely busy
     PATHS_REDIAL_MS_MAX = 120 * 1000,
     PATHS_REDIAL_COUNT_MAX = 16, // such dials wait while this many connections are being opened
 };
@@ -50,6 +55,8 @@ struct path { // what this node knows about reaching one other node; times are m
     struct paths_message *queue; // owned; oldest first
     size_t count, capacity, queued_size;
     unsigned round;          // number of the search's next round
+    bool is_postponed;       // the search starts over with a dial in that round
+    uint8_t busy_count;      // dials that the node has hung up on since a link last opened
     uint64_t round_ms;       // when that round is due
     uint64_t tried_ms;       // time of the last round
     uint64_t unreachable_ms; // start of the searches that have all failed

@@ -7,6 +7,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/relayed_links.h"
+#include "node/core/transport/socket_budget.h"
 
 #include <stdlib.h>
 
@@ -24,7 +25,7 @@ void reachability_on_request(struct net *net, const struct node_id *from)
     if (path->tested_ms && net->self->now_ms - path->tested_ms < PATHS_ROUND_MS)
         return;
     path->tested_ms = net->self->now_ms;
-    struct link *link = links_dial(net, from);
+    struct link *link = links_reserve_socket(net) ? links_dial(net, from) : NULL;
     if (link)
         link->is_test = true;
 }
@@ -33,7 +34,7 @@ void reachability_on_test_closed(struct net *net, const struct link *link)
 {
     if (link->has_passed)
         paths_get(net, &link->node)->dialed_back_ms = 0;
-    if (links_find_working(net, &link->node, true))
+    if (links_find_working(net, &link->node, true) && !socket_was_peer_busy(net, link))
         send_signal(net, &link->node, link->has_passed ? MESSAGE_PATH_PASSED : MESSAGE_PATH_FAILED);
 }
 

@@ -1,5 +1,6 @@
 // test_connection_limit.c - tests that no peer can lock out others by opening many connections.
 #include "node/core/transport/connection_limit.h"
+#include "node/core/transport/socket_budget.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -118,10 +119,51 @@ static void authenticated_limit_evicts_the_idlest(void **state)
     assert_null(links_find(&core->net, idlest));
 }
 
+static struct link *open_outbound(void)
+{
+    struct link *link = links_add(&core->net, links_next_id(&core->net), true);
+    link->is_open = true;
+    return link;
+}
+
+static void dial_waits_for_an_idle_link_and_spares_a_kept_one(void **state)
+{
+    (void)state;
+    struct link *kept = open_outbound();
+    kept->is_kept = true;
+    support_core_advance(core, 1);
+    const uint64_t kept_id = kept->id, oldest_id = open_outbound()->id;
+    support_core_advance(core, 1);
+    while (core->net.links.count < SOCKET_BUDGET_COUNT) {
+        assert_true(links_reserve_socket(&core->net));
+        (void)open_outbound();
+    }
+    assert_false(links_reserve_socket(&core->net));
+    support_core_advance(core, SOCKET_BUDGET_IDLE_MS);
+    assert_true(links_reserve_socket(&core->net));
+    assert_non_null(links_find(&core->net, kept_id));
+    assert_null(links_find(&core->net, oldest_id));
+}
+
+static void unanswered_dials_give_way_to_each_other(void **state)
+{
+    (void)state;
+    const uint64_t open_id = open_outbound()->id;
+    for (int i = 0; i < SOCKET_BUDGET_DIAL_COUNT; i++)
+        (void)links_add(&core->net, links_next_id(&core->net), true);
+    assert_false(links_reserve_socket(&core->net));
+    support_core_advance(core, SOCKET_BUDGET_DIAL_MS);
+    assert_true(links_reserve_socket(&core->net));
+    assert_int_equal(links_dial_count(&core->net), SOCKET_BUDGET_DIAL_COUNT - 1);
+    assert_non_null(links_find(&core->net, open_id));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(per_source_limit_evicts_the_oldest),
+        SUPPORT_CORE_TEST(dial_waits_for_an_idle_link_and_spares_a_kept_one),
+        SUPPORT_CORE_TEST(unanswered_dials_give_way_to_each_other),
         SUPPORT_CORE_TEST(ipv6_network_counts_as_one_source),
         SUPPORT_CORE_TEST(unknown_addresses_are_evicted_first),
         SUPPORT_CORE_TEST(outgoing_connections_are_not_counted),
