@@ -318,6 +318,18 @@ static void check_all(struct gossip *gossip)
     }
 }
 
+// Returns true if a failed probe is grounds for a suspicion, which normally requires that the member has
+// answered this node before. In a large fleet that takes many minutes, in which a death would go unreported.
+// There it is enough that others have heard from the member, and that a second probe, which uses helpers, has
+// failed too.
+static bool may_accuse(const struct gossip *gossip, const struct members_node *node)
+{
+    enum { LARGE_COUNT = 64 };
+    return node->answered ||
+           (gossip->members.count > LARGE_COUNT && node->confirmed && !bootstrap_is_startup(gossip) &&
+            (node->unanswered || node->state == MEMBERS_SUSPECT));
+}
+
 void detector_failed(struct gossip *gossip, struct probe_action *action)
 {
     struct members_node *node = members_find(&gossip->members, &action->target);
@@ -328,7 +340,7 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
         // Most nodes never probe a slow member, so marking it dead only here would leave it alive for them.
         const bool must_report = node->profile != PROFILE_LAN && node->confirmed && node->unanswered;
         probe_hurry(&gossip->probe, gossip->now_ms);
-        if (!node->answered && !must_report)
+        if (!may_accuse(gossip, node) && !must_report)
             count_no_reply(gossip, node);
         else if (node->evidence_ms <= action->sent_ms)
             accuse(gossip, node, action);
@@ -553,7 +565,10 @@ static void recount_accusers(struct gossip *gossip)
 void detector_tick(struct gossip *gossip)
 {
     struct timers_entry *first;
-    if (gossip->members.change_count != gossip->seen_changes) {
+    if (gossip->members.change_count != gossip->seen_changes && gossip->now_ms >= gossip->recount_ms) {
+        // A recount visits every member, so one per change would be quadratic when many members change.
+        enum { RECOUNT_MEMBERS = 128, RECOUNT_MS = 100 };
+        gossip->recount_ms = gossip->now_ms + gossip->members.count / RECOUNT_MEMBERS * RECOUNT_MS;
         gossip->seen_changes = gossip->members.change_count;
         monitors_choose(gossip);
         recount_accusers(gossip);

@@ -34,14 +34,36 @@ void members_deinit(struct members *members)
     for (size_t i = 0; i < members->count; i++)
         node_free(members->nodes[i]);
     free(members->nodes);
+    free(members->prefixes);
     free(members->changes);
     timers_deinit(&members->timers);
     *members = (struct members){0};
 }
 
+static uint32_t prefix_of(const struct node_id *id)
+{
+    return (uint32_t)id->b[0] << 24 | (uint32_t)id->b[1] << 16 | (uint32_t)id->b[2] << 8 | id->b[3];
+}
+
 static bool find(const struct members *members, const struct node_id *id, size_t *ret_at)
 {
-    return sorted_find(SORTED(members->nodes, members->count, sorted_pointers_by_node), id, ret_at);
+    const uint32_t prefix = prefix_of(id);
+    size_t low = 0, high = members->count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        const uint32_t other = members->prefixes[middle];
+        const int order = other == prefix  ? sorted_by_node(members->nodes[middle], id)
+                          : other < prefix ? -1
+                                           : 1;
+        if (!order) {
+            *ret_at = middle;
+            return true;
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    *ret_at = low;
+    return false;
 }
 
 struct members_node *members_find(const struct members *members, const struct node_id *id)
@@ -61,6 +83,8 @@ struct members_node *members_add(struct members *members, const struct node_id *
     node->id = *id;
     node->state = MEMBERS_ALIVE;
     node->state_ms = node->unconfirmed_ms = now_ms;
+    size_t prefix_count = members->count;
+    *SORTED_INSERT(members->prefixes, prefix_count, members->prefix_capacity, at) = prefix_of(id);
     *SORTED_INSERT(members->nodes, members->count, members->capacity, at) = node;
     members->in_state[MEMBERS_ALIVE]++;
     members_touch(members, node);
@@ -76,6 +100,7 @@ void members_remove(struct members *members, struct members_node *node)
     members->in_state[node->state]--;
     members->digest -= node->digest;
     timers_remove(&members->timers, &node->timer);
+    sorted_close(members->prefixes, members->count, at, sizeof *members->prefixes);
     SORTED_REMOVE(members->nodes, members->count, at);
     node_free(node);
 }
@@ -199,6 +224,7 @@ void members_touch(struct members *members, struct members_node *node)
     // The list's digest is the sum of the members' digests, so the order of updates does not matter.
     members->digest += digest - node->digest;
     node->digest = digest;
+    node->app_digest = 0;
     members->change_count++;
     if (node->changed)
         return;

@@ -41,6 +41,8 @@ struct members_node {
     struct node_id id; // must be the first member
     enum members_state state;
     uint64_t state_ms; // time of the last state change
+    uint64_t
+        app_digest; // a value that the application derives from the member; members_touch() resets it to 0
     bool answered;
     // The member has not sent an ack since our address changed, so each ping to it carries our alive record
     bool is_behind;
@@ -116,8 +118,9 @@ struct members_node {
 struct members {
     struct node_id self;
     struct members_node **nodes; // owned; sorted by id
+    uint32_t *prefixes; // owned; the first bytes of their ids, so that a search need not visit the nodes
     size_t count;
-    size_t capacity;
+    size_t capacity, prefix_capacity;
     size_t in_state[MEMBERS_STATE_COUNT];
     uint64_t change_count;   // incremented by every members_touch()
     struct node_id *changes; // owned

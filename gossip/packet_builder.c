@@ -321,10 +321,27 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
     return count;
 }
 
+// Tries to pick the members of a round by rejection sampling, which spares a large fleet a pass over all.
+static bool draw_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
+{
+    enum { LARGE_COUNT = 128, DRAW_COUNT = 4 * GOSSIP_FAN_OUT };
+    size_t count = 0;
+    for (int i = 0; gossip->members.count >= LARGE_COUNT && i < DRAW_COUNT && count < GOSSIP_FAN_OUT; i++) {
+        size_t first = 0;
+        chosen[count] = gossip->members.nodes[random_below(&gossip->random, gossip->members.count)];
+        while (chosen[first] != chosen[count])
+            first++;
+        count += first == count && accepts_rumors(&gossip->members, chosen[count]);
+    }
+    return count == GOSSIP_FAN_OUT;
+}
+
 // Picks up to GOSSIP_FAN_OUT random members that may receive rumors, and returns how many.
 static size_t choose_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
     size_t seen = 0;
+    if (draw_members(gossip, chosen))
+        return GOSSIP_FAN_OUT;
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!accepts_rumors(&gossip->members, node) || monitors_is_leaf(&gossip->members, node))

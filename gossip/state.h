@@ -67,6 +67,7 @@ struct gossip {
     size_t needed;            // number of members that must suspect a node for the shortest timeout to apply
     size_t unconfirmed_count; // alive or suspect members that have not been heard from yet
     uint64_t seen_changes;    // members.change_count when `needed` and `unconfirmed_count` were computed
+    uint64_t recount_ms;      // they are not computed again before this time
 
     bool is_outdated;   // our alive record is out of date
     bool is_inexact;    // our alive record is out of date in a low-priority field
