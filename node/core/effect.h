@@ -125,6 +125,8 @@ struct effect_query {
     bool failed;     // return only finished due times that never succeeded
     // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned
     bool wants_end;
+    bool
+        skips_digests; // for EFFECT_QUERY_DIGESTS: find only the start of the history, and report it as empty
 };
 
 enum effect_level { EFFECT_ERROR = 3, EFFECT_WARNING = 4, EFFECT_INFO = 6 }; // syslog levels

@@ -29,6 +29,7 @@ struct owner_rank;
 
 struct api_missed {          // a pass over the per-node jobs in search of missed tasks (api_missed_tasks.c)
     uint64_t returned_ms;    // monotonic time at which a return was last noticed
+    uint64_t check_ms;       // monotonic time of the next check for a return
     uint64_t next_ms;        // monotonic time at which the pass begins or began, or 0 if none is needed
     char job[NAME_JOB_SIZE]; // the job that the pass has reached, or ""
     bool is_querying;

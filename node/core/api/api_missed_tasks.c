@@ -3,7 +3,8 @@
 // An event or run request may expire while a node is offline or cut off. That node never sees it, and only
 // the other nodes' tasks show that there was a run. After contact is restored, the node therefore reads each
 // job's latest runs from its replicas, and writes a skip record for each task that it can no longer start.
-// From then on the task counts for the job's health like any other.
+// From then on the task counts for the job's health like any other. For a job on many nodes, a sample
+// of them takes the place of the replicas (job/node_sample.h).
 #include "node/core/api/api.h"
 
 #include "crdt/event_set.h"
@@ -15,6 +16,7 @@
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/node_sample.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
@@ -59,6 +61,8 @@ static bool is_own(const struct api *api, const struct job *job)
 
 static uint32_t task_limit(const struct api *api)
 {
+    if (sample_population(api->jobs, jobs_find(api->jobs, api->missed.job)) > SAMPLE_POPULATION_MIN)
+        return OWNER_REPLICA_COUNT * TASKS_PER_NODE;
     const size_t count = TASKS_PER_NODE * gossip_members(api->fleet->gossip)->count;
     return (uint32_t)MIN_OF(MAX_OF(count, (size_t)TASK_COUNT_MIN), (size_t)TASK_COUNT_MAX);
 }
@@ -95,7 +99,7 @@ void api_missed_tick(struct api *api)
     if (!api->self->is_ready || missed->is_querying || !fleet_is_settled(api->fleet) ||
         fleet_is_out(api->fleet) || api->self->storage == EVENT_STORAGE_FAILED)
         return;
-    if (!missed->job[0] && has_returned(api)) {
+    if (!missed->job[0] && fleet_scan_is_due(api->fleet, &missed->check_ms) && has_returned(api)) {
         missed->returned_ms = now_ms;
         if (missed->next_ms <= now_ms || missed->next_ms > now_ms + SYNC_MS)
             missed->next_ms = now_ms + SYNC_MS;
@@ -164,6 +168,11 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
     history_sort(history);
     // Beyond the limit, the replies may lack a record that exists
     const int64_t since_ms = history->count >= limit ? history_time_ms(&history->items[limit - 1]) : 0;
+    bool is_any_over = false; // grouping adds a row for each node and run, so it is avoided where possible
+    for (const struct history_item *row = history->items; row < history->items + history->count; row++)
+        is_any_over = is_any_over || has_expired(api, job, row);
+    if (!is_any_over)
+        return;
     api_group_history(api, answer, history, NULL);
     for (const struct history_item *row = history->items; row < history->items + history->count; row++) {
         struct history_item task = *row;

@@ -32,6 +32,10 @@
 // A run that gets no new record is checked less and less often, for nodes that have gone offline.
 enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
 
+// A check reads every task, so one per arriving task would be quadratic. A pause follows for each of this
+// many.
+enum { REST_TASK_COUNT = 64, REST_MS = 50 };
+
 static struct summaries *summaries_of(const struct api *api)
 {
     return &api->ingest->sources->summaries;
@@ -77,8 +81,9 @@ static void send_query(struct api *api, struct summaries_item *item)
 uint64_t api_summaries_deadline_ms(const struct api *api)
 {
     const struct summaries *summaries = summaries_of(api);
-    return summaries->count && !summaries->is_querying && api->self->is_ready ? summaries->check_ms
-                                                                              : UINT64_MAX;
+    return summaries->count && !summaries->is_querying && api->self->is_ready
+               ? MAX_OF(summaries->check_ms, summaries->rest_ms)
+               : UINT64_MAX;
 }
 
 void api_summaries_tick(struct api *api)
@@ -273,6 +278,7 @@ bool api_summaries_done(struct api *api, struct answer *answer)
         else if (settle(api, answer, job, item) && !has_new_record)
             summaries_remove(summaries, &summaries->queried);
     }
+    summaries->rest_ms = api->self->now_ms + answer->history.count / REST_TASK_COUNT * REST_MS;
     answer_end(api->answers, answer);
     return true;
 }

@@ -103,6 +103,7 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
     if (is_alive && peer->stored_wall_ms)
         store(fleet, peer, 0);
     peer->is_alive = is_alive;
+    peer->has_no_links = stall_of(fleet, id) == MEMBER_STALL_NO_LINKS;
 }
 
 void contact_history_on_message(struct fleet *fleet, const struct node_id *id)
@@ -185,14 +186,14 @@ void contact_history_tick(struct fleet *fleet, bool is_catching_up)
         struct contact_peer *peer = &fleet->contacts.peers[i];
         if (!peer->is_alive)
             continue;
-        peer->is_silent |= fleet->stall.has_no_links || stall_of(fleet, &peer->id) == MEMBER_STALL_NO_LINKS;
+        peer->is_silent |= fleet->stall.has_no_links || peer->has_no_links;
         if (is_catching_up)
             peer->backlog_ms = (int64_t)self->now_ms;
     }
     if (self->now_ms < fleet->contacts.check_ms || self->storage != EVENT_STORAGE_OK ||
         !clock_is_trusted(self))
         return;
-    fleet->contacts.check_ms = self->now_ms + CHECK_INTERVAL_MS;
+    fleet->contacts.check_ms = self->now_ms + CHECK_INTERVAL_MS + 4 * fleet_scan_pause_ms(fleet);
     const bool is_majority = reaches_half(fleet);
     for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
         const struct contact_span span = contact_history_get(fleet, &node->id);

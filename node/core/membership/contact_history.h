@@ -41,6 +41,7 @@ struct contact_peer {
     int64_t message_ms;     // when the peer last sent a message over a link
     int64_t backlog_ms;     // last time that this node was catching up on history while the peer was alive
     bool is_silent;         // the peer has failed to answer over a link since `message_ms`
+    bool has_no_links;      // as the peer announces
 };
 
 struct contact_history {

@@ -153,7 +153,13 @@ void fleet_count_members(const struct fleet *fleet, struct control_status *statu
 // Announces this node's state to the fleet again; call when the content of its alive record changes
 void fleet_renew(struct fleet *fleet);
 void fleet_renew_later(struct fleet *fleet); // like fleet_renew(), for non-urgent changes
-void fleet_dirty(struct fleet *fleet);       // requests re-ranking of all jobs
+
+// Returns the least time between two routine checks that visit every node: 1 s per 64 nodes.
+// Their cost per second then does not grow with the fleet.
+uint64_t fleet_scan_pause_ms(const struct fleet *fleet);
+// Returns whether such a check is due, and if so, sets the monotonic time `*next_ms` of the next one.
+bool fleet_scan_is_due(const struct fleet *fleet, uint64_t *next_ms);
+void fleet_dirty(struct fleet *fleet); // requests re-ranking of all jobs
 void fleet_set_free_slots(struct fleet *fleet, size_t count);
 void fleet_leave(struct fleet *fleet); // signs and gossips this node's permanent departure
 // Builds the alive record with which this node announces its current state. The result points to the node's

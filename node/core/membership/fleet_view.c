@@ -231,6 +231,20 @@ uint64_t fleet_returning_ms(const struct fleet *fleet)
     return 2 * suspicion_minimum_ms(members_live_count(gossip_members(fleet->gossip)));
 }
 
+uint64_t fleet_scan_pause_ms(const struct fleet *fleet)
+{
+    enum { NODES_PER_SECOND = 64 };
+    return (uint64_t)(fleet->self->directory.nodes.count / NODES_PER_SECOND) * 1000;
+}
+
+bool fleet_scan_is_due(const struct fleet *fleet, uint64_t *next_ms)
+{
+    if (fleet->self->now_ms < *next_ms)
+        return false;
+    *next_ms = fleet->self->now_ms + fleet_scan_pause_ms(fleet);
+    return true;
+}
+
 // --- display ---
 
 enum { AWAITED_MS = 24 * 3600 * 1000 }; // time for an admitted node to start its agent

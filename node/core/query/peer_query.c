@@ -7,6 +7,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -131,7 +132,8 @@ static void forward_query(struct ingest *ingest, struct answer *answer, const st
     const struct job *job =
         answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
-    if (job && job->row && (!job->spec.is_per_node || answer->only_replicas))
+    if (job && job->row && (!job->spec.is_per_node || answer->only_replicas) &&
+        !(answer->only_replicas && sample_choose(ingest->jobs, job, &replicas)))
         owner_rank(ingest->jobs, job, NULL, 0, &replicas);
     query_peers(ingest, answer, &message, replicas.nodes, replicas.count);
 }

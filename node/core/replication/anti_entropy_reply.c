@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/node_sample.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
@@ -28,6 +29,18 @@ static void note_omitted(struct ledger *ledger, const struct message_compare_job
         outbox_write(&ledger->self->outbox, &write);
 }
 
+// Returns true if the peer is one of many nodes that hold only their own tasks of the job. Its digests would
+// never match, and reading every node's tasks for each of them would be quadratic.
+static bool holds_few_tasks(struct ledger *ledger, const struct node_id *peer, const char *name)
+{
+    const struct job *job = jobs_find(ledger->jobs, name);
+    struct owner_rank rank;
+    if (sample_population(ledger->jobs, job) <= SAMPLE_POPULATION_MIN)
+        return false;
+    owner_rank(ledger->jobs, job, NULL, 0, &rank);
+    return !node_id_is_among(peer, rank.nodes, rank.count);
+}
+
 // Starts the disk queries that answer a peer's COMPARE request. A request that arrives while the peer's
 // previous one is being answered is dropped; the peer will retry.
 static void query_disk(struct ledger *ledger, const struct node_id *from,
@@ -46,6 +59,7 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
             .mode = ANTI_ENTROPY_COMPARING, .peer = *from, .number = compare->number, .index = job->index};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
+        query.skips_digests = holds_few_tasks(ledger, from, job->job);
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
         note_omitted(ledger, job);

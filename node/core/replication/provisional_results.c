@@ -34,8 +34,10 @@ void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct byt
     envelope_sign(&ledger->self->signer, kind, body, &envelope);
     struct bytes item = buffer_view(&envelope);
     message_list_encode(&item, 1, &message);
+    const bool may_dial = !replication_turn_ms(ledger, job); // otherwise the final record is not much later
     for (size_t i = 0; i < count; i++)
-        if (fleet_is_counted(ledger->fleet, &holders[i]))
+        if (fleet_is_counted(ledger->fleet, &holders[i]) &&
+            (may_dial || links_is_open(ledger->net, &holders[i])))
             links_send(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&message));
 }
 

@@ -1,18 +1,21 @@
 #include "node/core/replication/replication.h"
 
 #include "node/core/job/jobs.h"
+#include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static void item_free(struct replication_item *item)
 {
@@ -71,6 +74,8 @@ static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_
 {
     size_t count = 0;
     for (size_t i = 0; i < job_count; i++) {
+        if (i && strcmp(jobs[i], jobs[i - 1]) == 0) // the tasks of a fan-out need only one ranking
+            continue;
         const struct job *job = jobs_find(ledger->jobs, jobs[i]);
         struct owner_rank rank = {0};
         if (job && job->row && !node_id_is_zero(&job->ownership.promised.node) &&
@@ -88,6 +93,14 @@ size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, 
                                 struct node_id holders[REPLICATION_HOLDER_MAX])
 {
     return find_holders(ledger, jobs, job_count, false, holders);
+}
+
+uint64_t replication_turn_ms(struct ledger *ledger, const char *name)
+{
+    const uint64_t count = sample_population(ledger->jobs, jobs_find(ledger->jobs, name));
+    if (count <= CONNECTION_LIMIT_UNAUTH)
+        return 0;
+    return 1 + bytes_load(ledger->self->id.b, sizeof count) % (count * REPLICATION_TURN_MS);
 }
 
 bool replication_send_needed(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
@@ -138,7 +151,8 @@ static void offer(struct ledger *ledger, const struct replication_item *item,
 // Sends a record to its online recipients. Resends skip nodes whose disk has failed.
 static void send_item(struct ledger *ledger, struct replication_item *item)
 {
-    bool is_first = !item->retry_ms, is_sent = is_first;
+    bool is_first = !item->retry_ms || item->awaits_turn, is_sent = is_first;
+    item->awaits_turn = false;
     for (size_t i = 0; i < item->holder_count; i++) {
         const struct node_id *holder = &item->holders[i].id;
         if (!(is_first ? fleet_is_counted(ledger->fleet, holder) : fleet_can_store(ledger->fleet, holder)))
@@ -166,7 +180,11 @@ static void add_item(struct ledger *ledger, const struct replication_item *item,
     struct replication_item *added = APPEND(state->items, state->count, state->capacity);
     *added = *item;
     buffer_add(&added->envelope, envelope.data, envelope.size);
-    send_item(ledger, added);
+    if (!added->awaits_turn)
+        send_item(ledger, added);
+    for (size_t i = 0; added->awaits_turn && i < added->holder_count; i++)
+        if (links_find_working(ledger->net, &added->holders[i].id, false))
+            offer(ledger, added, &added->holders[i]);
 }
 
 void replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
@@ -184,6 +202,13 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
     item.holders = base_alloc(item.holder_count, sizeof *item.holders);
     for (size_t i = 0; i < item.holder_count; i++)
         item.holders[i].id = holders[i];
+    item.sent_ms = ledger->self->now_ms;
+    item.retry_ms = UINT64_MAX;
+    for (size_t i = 0; i < job_count && item.retry_ms; i++) {
+        const uint64_t turn_ms = replication_turn_ms(ledger, jobs[i]);
+        item.retry_ms = MIN_OF(item.retry_ms, turn_ms);
+    }
+    item.awaits_turn = item.retry_ms > 0;
     add_item(ledger, &item, envelope);
 }
 

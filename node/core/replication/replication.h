@@ -4,6 +4,10 @@
 // until it is durable locally and on every replica. If the local disk has failed, it stays and is sent to any
 // node that connects. Older and missed records are handled by anti_entropy.h. Records from peers arrive
 // through ingest/ledger_receive.h.
+//
+// The nodes of a job that runs on every node write their records at the same moment. If they are more than a
+// replica can accept at once, they take turns: a node without a link dials after a delay that follows from
+// its id.
 #ifndef NODE_CORE_REPLICATION_REPLICATION_H
 #define NODE_CORE_REPLICATION_REPLICATION_H
 
@@ -19,6 +23,7 @@ enum {
     // If more records await acknowledgement, the oldest is dropped; anti-entropy will deliver it later
     REPLICATION_WAITING_COUNT_MAX = 4096,
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
+    REPLICATION_TURN_MS = 3,     // the turns are spread over this time per node of the job
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
     // Maximum number of records from one peer that may be waiting to be written to this node's disk.
     REPLICATION_UNSETTLED_COUNT_MAX = 1024,
@@ -41,6 +46,7 @@ struct replication_item { // a local record that is being replicated
     // A caller is waiting for this record to be stored (replication_is_stored), so it is dropped last if the
     // list overflows.
     bool is_awaited;
+    bool awaits_turn; // until `retry_ms` has passed, the record is sent only over links that are open
 };
 
 struct replication_receipt { // a peer's record to acknowledge once it is durable here
@@ -87,6 +93,8 @@ bool replication_find_replicas(struct ledger *ledger, const char *name, struct o
 // node's results before this node's reply to the takeover request.
 size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
                                 struct node_id holders[REPLICATION_HOLDER_MAX]);
+// Returns how long a record of the job waits before this node dials a replica for it, in ms; usually 0.
+uint64_t replication_turn_ms(struct ledger *ledger, const char *name);
 // Adds `id` to `holders` unless it is already listed or is this node. Returns false if the array is full.
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
                             struct node_id holders[REPLICATION_HOLDER_MAX], size_t *count);

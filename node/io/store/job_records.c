@@ -260,7 +260,7 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
     struct digests_item item = {.moment_ms = query->until_ms};
     snprintf(item.job, sizeof item.job, "%s", query->job);
     int outcome = job_records_start(database, query, &item.windows.from_ms);
-    if (!outcome && !digests_find(&database->digests, &item)) {
+    if (!outcome && !query->skips_digests && !digests_find(&database->digests, &item)) {
         outcome = compute_digests(database, query, &item);
         if (!outcome)
             digests_put(&database->digests, &item);

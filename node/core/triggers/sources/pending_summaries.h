@@ -38,6 +38,7 @@ struct summaries {
     size_t count, capacity;
     uint64_t check_ms; // no item is to be checked before this monotonic time
     // The query in progress, if `is_querying`
+    uint64_t rest_ms; // no check starts before this monotonic time
     bool is_querying;
     struct ledger_occurrence queried;
     enum ledger_status written; // the highest status among the summaries that the query has found
