@@ -431,7 +431,7 @@ static void tick(struct core *core)
         return;
     // Check that the clock can be trusted before scheduling any jobs
     if (core->self.now_ms >= core->housekeeping_ms)
-        clock_evaluate(&core->ingest);
+        clock_check(&core->ingest, fleet_scan_is_due(&core->fleet, &core->clock_check_ms));
     clock_tick(&core->ingest);
     clock_handle_jump(&core->ingest);
     if (core->self.clock.must_restart)

@@ -283,6 +283,15 @@ void clock_evaluate(struct ingest *ingest)
     store_time(ingest);
 }
 
+void clock_check(struct ingest *ingest, bool is_thorough)
+{
+    struct clock *clock = &ingest->self->clock;
+    if (is_thorough || clock->query_until_ms || !clock->was_checked || !clock_is_trusted(ingest->self))
+        clock_evaluate(ingest);
+    else
+        clock->reached_ms = MAX_OF(clock->reached_ms, ingest->self->wall_ms);
+}
+
 void clock_begin(struct ingest *ingest)
 {
     struct clock *clock = &ingest->self->clock;

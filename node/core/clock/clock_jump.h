@@ -18,6 +18,8 @@ void clock_advance(struct ingest *ingest, int64_t system_ms);
 void clock_kernel(struct ingest *ingest, const struct event_clock *kernel);
 // Decides whether the clock can be trusted; called each second and on new evidence
 void clock_evaluate(struct ingest *ingest);
+// The check of each second. Without `is_thorough`, a trusted clock is not compared with those of all peers.
+void clock_check(struct ingest *ingest, bool is_thorough);
 // Ends the wait for peers' clock readings once enough have arrived or the wait has timed out. Called after
 // every event.
 void clock_tick(struct ingest *ingest);

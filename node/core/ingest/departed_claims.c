@@ -96,6 +96,8 @@ void departed_tick(struct ingest *ingest)
 {
     struct departed_claims *departed = &ingest->departed;
     size_t count = 0;
+    if (!fleet_scan_is_due(ingest->fleet, &departed->count_ms))
+        return;
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
         count += has_departed(ingest, node);
     if (count > departed->node_count)

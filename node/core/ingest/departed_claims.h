@@ -30,6 +30,7 @@ struct departed_claim {
 
 struct departed_claims {
     size_t node_count; // departed nodes at the last tick
+    uint64_t count_ms; // monotonic time at which they are counted again
     uint64_t sweep_ms; // monotonic time of the next sweep, or 0 if none is planned
     bool is_sweeping;
     char job[NAME_JOB_SIZE];      // the job being swept

@@ -50,21 +50,25 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
 {
     bool is_self = node_id_equal(&entry->id, &jobs->self->id);
     const struct members_node *member = is_self ? NULL : gossip_find(jobs->fleet->gossip, &entry->id);
+    if (!is_self && (!member || !members_is_counted(member)))
+        return;
     uint64_t until_ms = returning_until_ms(jobs, member, returned_ms);
     struct owner_view_node *node = APPEND(view->nodes, view->count, view->capacity);
-    *node = (struct owner_view_node){.entry = entry,
-                                     .rank = {.id = entry->id, .weight = entry->weight},
-                                     .zones = member ? &member->zones : &jobs->self->zones.announced,
-                                     .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
-                                     .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
-                                     .profile = fleet_profile(jobs->fleet, &entry->id),
-                                     .stall = stall_of(jobs->fleet, &entry->id),
-                                     .takes_work = fleet_may_own(jobs->fleet, &entry->id),
-                                     .can_store = fleet_can_store(jobs->fleet, &entry->id),
-                                     .is_returning = until_ms > 0};
+    *node = (struct owner_view_node){
+        .entry = entry,
+        .rank = {.id = entry->id, .weight = entry->weight},
+        .zones = member ? &member->zones : &jobs->self->zones.announced,
+        .clock_error_ms = member ? member->clock_error_ms : clock_error_ms(jobs->self),
+        .trusts_clock = member ? member->clock_trusted : clock_is_trusted(jobs->self),
+        .profile = member ? member->profile : jobs->self->profile,
+        .stall = member ? member->stall : jobs->fleet->stall.state,
+        .takes_work = member ? member->accepts_work : fleet_takes_work(jobs->fleet),
+        .can_store =
+            member ? member->storage != MEMBER_STORAGE_FAILED : fleet_can_store(jobs->fleet, &entry->id),
+        .is_returning = until_ms > 0};
     memcpy(node->rank.salt, entry->salt, sizeof node->rank.salt);
     if (until_ms)
-        jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, until_ms);
+        view->until_ms = MIN_OF(view->until_ms, until_ms);
 }
 
 static void hash_member(const struct jobs *jobs, const struct members_node *member, struct hasher *hasher)
@@ -91,6 +95,21 @@ static void hash_member(const struct jobs *jobs, const struct members_node *memb
     }
 }
 
+// Returns the member's part of the view's hash. That is cached while it depends on the member alone.
+static uint64_t digest_of(const struct jobs *jobs, struct members_node *member)
+{
+    const bool may_cache = members_is_counted(member) && !jobs->self->zones.differing_count;
+    if (may_cache && member->app_digest)
+        return member->app_digest;
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-owner-member-1");
+    hash_member(jobs, member, &hasher);
+    const struct hash hash = hasher_finish(&hasher);
+    const uint64_t digest = bytes_load(hash.b, sizeof digest);
+    member->app_digest = may_cache ? digest : 0;
+    return digest;
+}
+
 static struct hash hash_view(const struct jobs *jobs, bool has_workers)
 {
     const struct members *members = gossip_members(jobs->fleet->gossip);
@@ -110,9 +129,11 @@ static struct hash hash_view(const struct jobs *jobs, bool has_workers)
                                 (uint64_t)(jobs->self->storage != EVENT_STORAGE_FAILED) << 2 |
                                 (uint64_t)clock_is_trusted(jobs->self) << 1 |
                                 (uint64_t)fleet_takes_work(jobs->fleet));
+    uint64_t sum = 0;
     for (size_t i = 0; i < members->count; i++)
         if (!members_is_self(members, members->nodes[i]) && (has_workers || !members->nodes[i]->is_worker))
-            hash_member(jobs, members->nodes[i], &hasher);
+            sum += digest_of(jobs, members->nodes[i]);
+    hasher_add_u64(&hasher, sum);
     return hasher_finish(&hasher);
 }
 
@@ -129,8 +150,7 @@ struct hash owner_view_peers_hash(const struct jobs *jobs)
 const struct owner_view *owner_view_get(struct jobs *jobs)
 {
     struct owner_view *view = &jobs->owners.view;
-    const struct owner_view_key key = {.now_ms = jobs->self->now_ms,
-                                       .members = gossip_members(jobs->fleet->gossip)->change_count,
+    const struct owner_view_key key = {.members = gossip_members(jobs->fleet->gossip)->change_count,
                                        .directory = jobs->self->directory.generation,
                                        .returned_ms = jobs->fleet->returned_ms,
                                        .clock_error_ms = clock_error_ms(jobs->self),
@@ -138,14 +158,16 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
                                        .takes_work = fleet_takes_work(jobs->fleet),
                                        .trusts_clock = clock_is_trusted(jobs->self),
                                        .can_store = fleet_can_store(jobs->fleet, &jobs->self->id)};
-    if (view->count && memcmp(&key, &view->key, sizeof key) == 0)
+    if (view->count && jobs->self->now_ms < view->until_ms && memcmp(&key, &view->key, sizeof key) == 0)
         return view;
     view->key = key;
     view->count = 0;
+    view->until_ms = UINT64_MAX;
     const uint64_t returned_ms = own_return_ms(jobs);
     for (const struct directory_node *entry = NULL; (entry = directory_next(&jobs->self->directory, entry));)
-        if (!entry->is_revoked && fleet_is_counted(jobs->fleet, &entry->id))
+        if (!entry->is_revoked)
             add(jobs, view, entry, returned_ms);
+    jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, view->until_ms);
     view->own = NULL;
     for (size_t i = 0; i < view->count; i++)
         if (node_id_equal(&view->nodes[i].rank.id, &jobs->self->id))

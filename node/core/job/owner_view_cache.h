@@ -31,9 +31,10 @@ struct owner_view {
     size_t count, capacity;
     // This node's entry, or NULL if this node does not take part in the ranking
     const struct owner_view_node *own;
+    uint64_t until_ms; // monotonic time at which the first node stops being `is_returning`
     // Cache key: the view is rebuilt when any of these inputs changes.
     struct owner_view_key {
-        uint64_t now_ms, members, directory, returned_ms, clock_error_ms;
+        uint64_t members, directory, returned_ms, clock_error_ms;
         uint64_t takes_work, trusts_clock, can_store, stall;
     } key;
 };
