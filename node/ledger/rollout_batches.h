@@ -17,6 +17,9 @@
 struct definition;
 struct spread;
 
+// Most nodes of one rollout. The records of all its tasks must fit into one takeover reply.
+enum { ROLLOUT_NODE_COUNT_MAX = 2048 };
+
 struct rollout { // summary of the tasks in the attempt table
     struct run_outcome tasks;
     uint32_t fresh_count; // number of failures since the rollout was last stopped

@@ -217,7 +217,7 @@
     ROW(ROLLOUT_AWAITS_NODES, OTHER, \
         "{count:number} of {total:number} nodes ok; waiting for {node}[ and {more:number} more] to come online until {until:time}") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
-    ROW(FANOUT_TOO_MANY_NODES, OTHER, "too many nodes match") \
+    ROW(FANOUT_TOO_MANY_NODES, OTHER, "a rollout covers at most 2048 nodes; select fewer with --where") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \
     ROW(FANOUT_TOO_LONG, OTHER, "not finished by {until:time}") \
     ROW(FANOUT_CANCELLED, OTHER, "cancelled") \

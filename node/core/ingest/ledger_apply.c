@@ -25,6 +25,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/rollout_batches.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
@@ -169,7 +170,9 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
         return true;
     size_t quota = ingest->jobs->attempt_rows > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
                                                                         : LEDGER_APPLY_PER_SIGNER_MAX;
-    quota += job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
+    quota += job->spec.fanout_kind == SPREAD_ROLLING ? 2 * ROLLOUT_NODE_COUNT_MAX
+             : job->spec.fanout_kind                 ? 2 * SPREAD_COUNT_MAX
+                                                     : 0;
     size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
     if (needed > quota) {
         // Evict an eighth more than necessary, so that not every record has to do this.

@@ -328,7 +328,7 @@ static struct reason find_stop_reason(const struct fanout *fanout)
         return reason_make(REASON_VERSION_UNUSABLE);
     if (is_superseded(fanout))
         return reason_make(REASON_FANOUT_SUPERSEDED);
-    if (fanout->count - fanout->rest_count >= SPREAD_COUNT_MAX)
+    if (fanout->count > ROLLOUT_NODE_COUNT_MAX)
         return reason_make(REASON_FANOUT_TOO_MANY_NODES);
     if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, fanout->job, &fanout->key))
         return reason_make(REASON_FANOUT_TOTAL_LIMIT);
