@@ -129,9 +129,6 @@ struct job_takeover_peer { // a node that is queried during a takeover
     // Intermediate epoch number requested from this peer, or 0 if none is needed. A peer accepts only a
     // limited increase, so one that is far behind is raised in steps.
     uint64_t step;
-    // True if the node is queried only because it was assigned a run of the job. Such nodes do not count
-    // towards JOBS_QUERIED_MAX.
-    bool is_executor;
 };
 
 enum { JOBS_EARLY_MAX = 8 };

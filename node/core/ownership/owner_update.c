@@ -119,6 +119,9 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         takeover_start(takeovers, job);
     else if (!is_first && must_yield(takeovers, job))
         takeover_drop(takeovers, job);
+    if (!is_first && !rank.none_eligible && job->ownership.role == OWNER_STATE_OWNER &&
+        takeovers->self->directory.nodes.count > JOBS_QUERIED_MAX)
+        owner_recheck_later(takeovers->jobs, job); // in case no takeover request comes
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)
         triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died

@@ -17,6 +17,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/rollout_batches.h"
 #include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
@@ -142,18 +143,30 @@ static void add_peer(struct takeovers *takeovers, struct job *job, const struct 
     add_peer_up_to(takeovers, job, id, JOBS_QUERIED_MAX);
 }
 
+// Queries a node that may still own the job. That is exempt from the limit, or both nodes would remain
+// owners.
+static void add_rival(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+{
+    add_peer_up_to(takeovers, job, id, LIMIT_MEMBER_COUNT_MAX);
+}
+
+// Returns true if a takeover cannot query all the nodes that may have returned, and so may overlook an owner.
+static bool may_overlook_owner(const struct takeovers *takeovers)
+{
+    return takeovers->self->directory.nodes.count > JOBS_QUERIED_MAX;
+}
+
 void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
 {
     assert(job->ownership.role != OWNER_STATE_NONE && !job->spec.is_per_node);
     struct job_takeover_peer *peer = find_peer(job, id);
     if (!peer) {
-        add_peer_up_to(takeovers, job, id, LIMIT_MEMBER_COUNT_MAX);
+        add_rival(takeovers, job, id);
         return;
     }
     // A peer that keeps returning without ever replying must not restart the wait each time
     if (peer->answered)
-        *peer = (struct job_takeover_peer){
-            .id = *id, .asked_ms = takeovers->self->now_ms, .is_executor = peer->is_executor};
+        *peer = (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
     peer->sent = false;
     mark_unsent(takeovers, job);
 }
@@ -162,26 +175,15 @@ void takeover_ask(struct takeovers *takeovers, struct job *job, const struct nod
 // such a node has replied, it may still start that attempt (rule 8).
 static void add_executors(struct takeovers *takeovers, struct job *job)
 {
-    size_t count = job->takeover.peer_count;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
             const struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && attempts_is_remote(attempt) &&
                 takeover_is_unsettled(takeovers, job, due))
-                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_QUERIED_MAX + SPREAD_COUNT_MAX);
+                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_QUERIED_MAX + ROLLOUT_NODE_COUNT_MAX);
         }
     }
-    for (size_t i = count; i < job->takeover.peer_count; i++)
-        job->takeover.peers[i].is_executor = true;
-}
-
-static size_t count_executors(const struct job *job)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        count += job->takeover.peers[i].is_executor;
-    return count;
 }
 
 // Queries a node that is no replica but may have been one lately. If it is slower than this node, it could
@@ -243,7 +245,7 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
     evidence_begin_takeover(takeovers->jobs, job);
     clear_peers(job);
     add_replicas(takeovers, job);
-    add_peer(takeovers, job, &previous);
+    add_rival(takeovers, job, &previous);
     takeover_check(takeovers, job);
 }
 
@@ -298,8 +300,7 @@ static void next_round(struct takeovers *takeovers, struct job *job)
         struct job_takeover_peer *peer = &job->takeover.peers[i];
         *peer = (struct job_takeover_peer){.id = peer->id,
                                            .is_overdue = peer->is_overdue && !peer->answered,
-                                           .asked_ms = takeovers->self->now_ms,
-                                           .is_executor = peer->is_executor};
+                                           .asked_ms = takeovers->self->now_ms};
     }
     mark_unsent(takeovers, job);
     takeover_check(takeovers, job);
@@ -492,8 +493,22 @@ void takeover_repeat(struct takeovers *takeovers, struct job *job)
     takeover_start(takeovers, job);
 }
 
+// An owner that no longer ranks first waits for the takeover of the node that does. That node sends no
+// request if it considers itself the owner already, so it is asked.
+static void ask_first_ranked(struct takeovers *takeovers, struct job *job)
+{
+    struct owner_rank rank;
+    if (job->ownership.role != OWNER_STATE_OWNER || !job->row || job->spec.is_per_node ||
+        !may_overlook_owner(takeovers))
+        return;
+    owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    if (!rank.none_eligible)
+        add_rival(takeovers, job, &rank.nodes[0]);
+}
+
 static void recheck_job(struct takeovers *takeovers, struct job *job)
 {
+    ask_first_ranked(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER && job->row && !job->spec.is_per_node &&
         has_new_open(takeovers, job))
         takeover_repeat(takeovers, job);
@@ -571,9 +586,6 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
         note_previous(takeovers, job, &reply->previous_owner);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
     job->takeover.has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);
-    // Query the previous owner too. Raise the limit on queried nodes by the number that are queried only
-    // because they execute a run, as those alone may have reached it.
-    add_peer_up_to(takeovers, job, &reply->previous_owner, JOBS_QUERIED_MAX + count_executors(job));
 }
 
 // Prepares a takeover request with an intermediate epoch for a peer whose highest known epoch, `promised`, is
@@ -614,13 +626,21 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
         reply->request_epoch - reply->epoch_number <= TAKEOVER_LEAP_MAX) {
         peer->tries = 0;
         peer->is_overdue = false;
-        if (job->ownership.role == OWNER_STATE_OWNER)
-            takeover_reacquire(takeovers, job);
+        if (job->ownership.role != OWNER_STATE_OWNER)
+            return;
+        takeover_reacquire(takeovers, job);
+        if (may_overlook_owner(takeovers)) {
+            takeover_start(takeovers, job);
+            add_rival(takeovers, job, from);
+        }
         return;
     }
     if (raise_epoch(takeovers, job, peer, reply->epoch_number))
         return;
+    const bool is_first_reply = !peer->answered; // each peer may name only one further node
     peer->answered = true;
+    if (is_first_reply && !is_mere_executor(takeovers, job, from))
+        add_rival(takeovers, job, &reply->previous_owner);
     merge_reply(takeovers, job, from, reply);
     if (job->ownership.role == OWNER_STATE_OWNER && takeover_is_overtaken(takeovers, job))
         takeover_reacquire(takeovers, job);

@@ -15,6 +15,7 @@
 #include "proto/record/signed_envelope.h"
 #include "tests/unit/support/support_trust.h"
 
+#include <sqlite3.h>
 #include <string.h>
 #include <time.h>
 
@@ -43,6 +44,22 @@ struct sim *scenario_begin_with_workers(uint64_t seed, size_t peer_count, size_t
     for (size_t i = 0; i < node_count; i++)
         sim_node_switch_on(sim->nodes[i]);
     sim_run(sim, node_count == 1 ? 2000 : SETTLE_MS);
+    return sim;
+}
+
+struct sim *scenario_begin_large(uint64_t seed, size_t node_count, const char *text)
+{
+    (void)sqlite3_config(SQLITE_CONFIG_SINGLETHREAD); // these fail harmlessly after the first simulation
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    struct sim *sim = sim_new(seed, node_count, scenario_time(text));
+    sim_disk_put_fleet(&sim->nodes[0]->disk);
+    for (size_t i = 0; i < node_count; i++) {
+        if (i)
+            sim_disk_copy(&sim->nodes[i]->disk, &sim->nodes[0]->disk);
+        sim->nodes[i]->has_time_source = true;
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, SETTLE_MS);
     return sim;
 }
 

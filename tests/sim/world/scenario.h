@@ -29,6 +29,8 @@ struct sim *scenario_begin(uint64_t seed, size_t node_count, const char *text);
 // Like scenario_begin. The nodes after the first `peer_count` are workers.
 struct sim *scenario_begin_with_workers(uint64_t seed, size_t peer_count, size_t worker_count,
                                         const char *text);
+// Like scenario_begin, but faster for hundreds of nodes. Their clocks are synchronized, as by NTP.
+struct sim *scenario_begin_large(uint64_t seed, size_t node_count, const char *text);
 // Asserts that no invariant failed, and frees the simulation.
 void scenario_end(struct sim *sim);
 

@@ -43,9 +43,10 @@ static void perform(struct sim_disk *disk, const struct effect_write *write)
     assert(outcome == 0);
 }
 
-static void put_fleet(struct sim_disk *disk)
+void sim_disk_put_fleet(struct sim_disk *disk)
 {
     const struct sim_fleet *fleet = disk->node->sim->fleet;
+    disk->has_fleet = true;
     for (size_t i = 0; i < fleet->record_count; i++) {
         struct envelope envelope;
         if (!sim_fleet_is_known(fleet, i, disk->node->identity->number))
@@ -256,8 +257,7 @@ void sim_disk_attach(struct sim_disk *disk)
 {
     struct sim *sim = disk->node->sim;
     if (!disk->has_fleet)
-        put_fleet(disk);
-    disk->has_fleet = true;
+        sim_disk_put_fleet(disk);
     disk->number++;
     disk->state = EVENT_STORAGE_OK;
     disk->is_busy = disk->is_loading = true;

@@ -36,6 +36,8 @@ struct sim_disk {
 
 void sim_disk_init(struct sim_disk *disk, struct sim_node *node);
 void sim_disk_deinit(struct sim_disk *disk);
+void sim_disk_put_fleet(
+    struct sim_disk *disk); // writes the fleet's records now, instead of at the first start
 
 // Loads the database for a new network process. The first call writes the fleet's initial records.
 void sim_disk_attach(struct sim_disk *disk);
