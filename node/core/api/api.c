@@ -89,7 +89,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
 {
     struct answer *answer = answer_find(api->answers, query);
     if (answer && row->kind == EVENT_ROW_LIST) {
-        history_end_merge(&answer->history_end, row->is.list, api->self->wall_ms);
+        if (!answer->counter || !run_counter_on_list(answer, row->is.list))
+            history_end_merge(&answer->history_end, row->is.list, api->self->wall_ms);
         return;
     }
     if (answer && answer->kind == CONTROL_BACKUP) {

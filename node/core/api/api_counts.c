@@ -14,8 +14,6 @@
 
 #include <string.h>
 
-enum { ROUND_JOB_COUNT = 256 }; // jobs that are assigned together; their names fit in one message
-
 struct share {
     struct node_id node;
     struct buffer jobs; // names, each followed by a NUL
@@ -55,12 +53,13 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
 
 void api_counts_more(struct api *api, struct answer *answer)
 {
-    AUTO_FREE struct share *shares = base_alloc(ROUND_JOB_COUNT, sizeof *shares);
+    AUTO_FREE struct share *shares = base_alloc(RUN_COUNTER_JOB_COUNT_MAX, sizeof *shares);
     const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
     const bool may_continue =
         (row || !answer->searched[0]) && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
     size_t count = 0;
-    for (size_t i = 0; may_continue && i < ROUND_JOB_COUNT && (row = table_next_job(&api->self->table, row));
+    for (size_t i = 0;
+         may_continue && i < RUN_COUNTER_JOB_COUNT_MAX && (row = table_next_job(&api->self->table, row));
          i++) {
         name_join_job(row->names, row->names + row->name_offset, answer->searched);
         const struct node_id node = choose_counter(api, answer, answer->searched);

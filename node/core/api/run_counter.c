@@ -34,6 +34,7 @@ struct answer *run_counter_start(struct api *api, const struct node_id *requeste
     answer->counter->number = query->number;
     answer->counter->names_troubled = query->failed;
     buffer_add(&answer->counter->jobs, query->jobs.data, query->jobs.size);
+    buffer_add(&answer->counter->active, query->jobs.data, query->jobs.size); // in case the disk cannot say
     answer->since_ms = MAX_OF(query->since_ms, 1);
     answer->stage = ANSWER_COUNTING;
     answer->poll_ms = api->self->now_ms;
@@ -56,8 +57,12 @@ static void send_reply(struct api *api, const struct node_id *to, uint64_t numbe
 bool run_counter_on_query(struct api *api, const struct node_id *from, struct bytes body)
 {
     struct message_query query;
-    size_t busy = 0;
+    size_t busy = 0, job_count = 0;
     if (message_query_decode(MESSAGE_QUERY_COUNTS, body, &query))
+        return false;
+    for (size_t i = 0; i < query.jobs.size; i++)
+        job_count += query.jobs.data[i] == 0;
+    if (!job_count || job_count > RUN_COUNTER_JOB_COUNT_MAX)
         return false;
     for (size_t i = 0; i < api->answers->count; i++) {
         const struct answer_counter *counter = api->answers->items[i]->counter;
@@ -86,6 +91,9 @@ static bool begin_job(struct api *api, struct answer *answer)
     struct answer_counter *counter = answer->counter;
     while (counter->offset < counter->jobs.size) {
         const char *name = (const char *)counter->jobs.data + counter->offset;
+        counter->is_active = counter->active.size && strcmp((const char *)counter->active.data, name) == 0;
+        if (counter->is_active)
+            buffer_drop_front(&counter->active, strlen(name) + 1);
         if (strlen(name) >= sizeof answer->job || !jobs_row(api->jobs, name)) {
             counter->offset += strlen(name) + 1;
             continue;
@@ -115,19 +123,59 @@ static void end_job(struct answer *answer)
     answer->job[0] = '\0';
 }
 
+// Asks the disk which of the jobs have history in the period.
+static void screen_jobs(struct api *api, struct answer *answer)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_JOBS,
+                                 .job = "",
+                                 .ids = buffer_view(&answer->counter->jobs),
+                                 .since_ms = answer->since_ms};
+    (void)peer_query_node(api->ingest, answer, &query, &api->self->id);
+}
+
+bool run_counter_on_list(struct answer *answer, struct bytes list)
+{
+    if (answer->counter->has_screened)
+        return false;
+    buffer_clear(&answer->counter->active);
+    buffer_add(&answer->counter->active, list.data, list.size);
+    return true;
+}
+
+// Queries the next page, passing over the jobs for which neither the disk nor a peer has to be asked. Returns
+// false if no job is left.
+static bool query_page(struct api *api, struct answer *answer)
+{
+    while (answer->job[0] || begin_job(api, answer)) {
+        struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
+                                     .job = answer->job,
+                                     .since_ms = answer->since_ms,
+                                     .until_ms = answer->at_ms,
+                                     .limit = answer->limit};
+        if (answer->counter->is_active)
+            peer_query_fleet(api->ingest, answer, &query);
+        else
+            peer_query_others(api->ingest, answer, &query);
+        answer->counter->is_active = true; // a peer may deliver its records before the next page
+        if (answer->waiting)
+            return true;
+        answer->counter->is_incomplete |= answer->unreachable_count > 0;
+        end_job(answer);
+    }
+    return false;
+}
+
 void run_counter_continue(struct api *api, struct answer *answer, struct buffer *own)
 {
     struct answer_counter *counter = answer->counter;
     const bool is_own = node_id_equal(&counter->requester, &api->self->id);
     const uint64_t spent_ms = api->self->now_ms - answer->began_ms;
-    if (spent_ms < RUN_COUNTER_MS && (answer->job[0] || begin_job(api, answer))) {
-        peer_query_fleet(api->ingest, answer,
-                         &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
-                                                .job = answer->job,
-                                                .since_ms = answer->since_ms,
-                                                .until_ms = answer->at_ms,
-                                                .limit = answer->limit});
-        if (!is_own && !counter->has_sent_progress && (spent_ms >= PROGRESS_MS || answer->waiting > 1)) {
+    if (!counter->has_screened) {
+        screen_jobs(api, answer);
+        return;
+    }
+    if (spent_ms < RUN_COUNTER_MS && query_page(api, answer)) {
+        if (!is_own && !counter->has_sent_progress && (spent_ms >= PROGRESS_MS || answer->targets.count)) {
             counter->has_sent_progress = true;
             send_reply(api, &counter->requester, counter->number, NULL);
         }
@@ -226,7 +274,7 @@ static void count_runs(struct api *api, struct answer *answer, int64_t after_ms)
     }
 }
 
-void run_counter_on_rows(struct api *api, struct answer *answer)
+static void count_page(struct api *api, struct answer *answer)
 {
     fold_runs(api, answer, answer->since_ms - 1);
     const int64_t cutoff_ms = find_cutoff_ms(answer);
@@ -244,5 +292,12 @@ void run_counter_on_rows(struct api *api, struct answer *answer)
     answer->counter->end_count = 0;
     if (answer->at_ms < answer->since_ms)
         end_job(answer);
+}
+
+void run_counter_on_rows(struct api *api, struct answer *answer)
+{
+    if (answer->counter->has_screened)
+        count_page(api, answer);
+    answer->counter->has_screened = true;
     answer->poll_ms = api->self->now_ms;
 }

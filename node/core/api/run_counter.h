@@ -2,7 +2,8 @@
 //
 // The runs are read one job and one page at a time, newest first, and are folded into the rows that `katydid
 // runs` would show. Retries, tasks, ranges and reruns therefore count as they do there. Other nodes are asked
-// only while they may hold records that this replica lacks (query/query_targets.h).
+// only while they may hold records that this replica lacks (query/query_targets.h). A single disk query first
+// finds the jobs that have history in the period, so that idle jobs need none of their own.
 #ifndef NODE_CORE_API_RUN_COUNTER_H
 #define NODE_CORE_API_RUN_COUNTER_H
 
@@ -13,7 +14,8 @@ struct api;
 struct event_row;
 
 enum {
-    RUN_COUNTER_MS = 5000,       // after this, the remaining jobs are reported as not counted
+    RUN_COUNTER_JOB_COUNT_MAX = 256, // jobs in one query; their names fit in one message
+    RUN_COUNTER_MS = 5000,           // after this, the remaining jobs are reported as not counted
     RUN_COUNTER_OF_NODE_MAX = 4, // concurrent queries per peer; a further one has none of its jobs counted
 };
 
@@ -25,6 +27,8 @@ bool run_counter_on_query(struct api *api, const struct node_id *from, struct by
 // Queries the next page. After the last, frees `answer` and replies to the requester; if that is this node,
 // appends the encoded CONTROL_REPLY_TALLY to `own` instead.
 void run_counter_continue(struct api *api, struct answer *answer, struct buffer *own);
+// Takes a list row if it names the jobs that have history. Returns false for any other.
+bool run_counter_on_list(struct answer *answer, struct bytes list);
 void run_counter_on_record(struct answer *answer, const struct event_row *row); // call for each row of a page
 void run_counter_on_rows(struct api *api, struct answer *answer); // counts a page that has arrived
 

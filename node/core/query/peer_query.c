@@ -177,6 +177,16 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
         forward_query(ingest, answer, query);
 }
 
+void peer_query_others(struct ingest *ingest, struct answer *answer, struct effect_query *query)
+{
+    answer_begin_query(ingest->answers, answer);
+    query->query = answer->query;
+    answer->unreachable_count = answer->live_count = 0;
+    forward_query(ingest, answer, query);
+    if (!answer->waiting)
+        answer->query = 0;
+}
+
 void peer_query_latest(struct ingest *ingest, struct answer *answer)
 {
     struct message_query message = {

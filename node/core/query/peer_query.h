@@ -46,6 +46,8 @@ void peer_query_deinit(struct ingest *ingest);
 // that may know more (query/query_targets.h). Like the next functions, counts the replies to expect in
 // answer->waiting.
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query);
+// Like peer_query_fleet(), but leaves out the local disk, so there may be no reply to wait for.
+void peer_query_others(struct ingest *ingest, struct answer *answer, struct effect_query *query);
 // Asks the nodes that own the jobs for the latest result of answer->job, or of all jobs if none is given. If
 // answer->failed is set, asks only for failures.
 void peer_query_latest(struct ingest *ingest, struct answer *answer);

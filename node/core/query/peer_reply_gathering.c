@@ -47,7 +47,9 @@ static bool has_timed_out(const struct api *api, const struct answer *answer, co
         return now_ms >= answer->asked_ms + QUERY_WINDOW_WAIT_MS;
     // A wait repeats its query anyway, and a preflight check is only advisory.
     const bool is_patient = answer->kind != CONTROL_WAIT && answer->kind != CONTROL_PREFLIGHT;
-    return now_ms >= peer->sent_ms + QUERY_TIMEOUT_MS && !(is_patient && is_only_slow(api, peer));
+    const uint64_t probe_ms = profile_timeout_ms(fleet_pace(api->fleet, &peer->node));
+    return now_ms >= peer->sent_ms + MAX_OF(probe_ms, (uint64_t)QUERY_TIMEOUT_MS) &&
+           !(is_patient && is_only_slow(api, peer));
 }
 
 // Sends the query again if its link has closed or was replaced. Returns false if there is no point in

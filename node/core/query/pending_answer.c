@@ -31,6 +31,7 @@ static void answer_free(struct answer *answer)
     free(answer->targets.nodes);
     if (answer->counter) {
         buffer_deinit(&answer->counter->jobs);
+        buffer_deinit(&answer->counter->active);
         free(answer->counter->ends);
     }
     free(answer->counter);

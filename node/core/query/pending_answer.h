@@ -116,9 +116,12 @@ struct answer_targets {    // the nodes to which the current query has gone (que
 
 struct answer_counter { // progress of counting the runs of some jobs (api/run_counter.h)
     struct node_id requester;
-    uint64_t number;    // the requester's query id
-    struct buffer jobs; // owned; names, each followed by a NUL
-    size_t offset;      // where the current job's name starts
+    uint64_t number;      // the requester's query id
+    struct buffer jobs;   // owned; names, each followed by a NUL
+    size_t offset;        // where the current job's name starts
+    struct buffer active; // owned; the jobs after the current one that have local history in the period
+    bool has_screened;    // the disk has been asked for `active`
+    bool is_active;       // the current job has such history
     bool names_troubled;
     bool is_troubled, is_incomplete; // about the current job
     bool has_sent_progress;

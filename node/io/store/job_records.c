@@ -11,6 +11,25 @@ static void emit_list(struct result_set *set, struct bytes list)
     result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
 }
 
+static int select_active(struct result_set *set, const struct effect_query *query)
+{
+    static const char sql[] = "SELECT EXISTS (SELECT 1 FROM item WHERE job = ?1 AND last >= ?2) OR "
+                              "EXISTS (SELECT 1 FROM history_end WHERE job = ?1 AND last >= ?2)";
+    CLEANUP(buffer_deinit) struct buffer active = {0};
+    const char *names = (const char *)query->ids.data;
+    int outcome = 0;
+    for (const char *name = names; !outcome && name < names + query->ids.size; name += strlen(name) + 1) {
+        int64_t is_active = 0;
+        outcome = database_number(set->database, sql, SQL_VALUES(SQL_TEXT(name), SQL_NUMBER(query->since_ms)),
+                                  &is_active);
+        if (is_active)
+            buffer_add(&active, name, strlen(name) + 1);
+    }
+    if (!outcome)
+        emit_list(set, buffer_view(&active));
+    return outcome;
+}
+
 int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
@@ -19,6 +38,8 @@ int job_records_names(struct result_set *set, const struct effect_query *query, 
     CLEANUP(buffer_deinit) struct buffer names = {0};
     uint32_t count = 0;
     int outcome = 0;
+    if (query->ids.size)
+        return select_active(set, query);
     memcpy(last, query->job, MIN_OF(strlen(query->job), sizeof last - 1));
     while (!outcome) {
         sqlite3_stmt *statement = database_prepare(set->database, next, SQL_VALUES(SQL_TEXT(last)));

@@ -6,6 +6,8 @@
 #include "node/io/store/result_set.h"
 
 // Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
+// If the query's `ids` holds names, each followed by a NUL, the row instead lists those of them, in the same
+// order, that have history from `since_ms` on, whether stored, pruned or left on another node.
 int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
 // Answers EFFECT_QUERY_IDS with one row that lists the ids of a job's records. If the limit is exceeded, the

@@ -327,6 +327,38 @@ static void counts_say_what_they_leave_out(void **state)
     scenario_end(sim);
 }
 
+static void idle_jobs_are_counted_without_a_disk_query_each(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(10, 1);
+    struct sim_node *node = sim->nodes[0];
+    scenario_define_many(node, 600);
+    sim_run(sim, SECONDS(20));
+    node->disk.min_ms = node->disk.max_ms = 20; // one query per job would exceed RUN_COUNTER_MS
+    const struct result counted = ask(node, CONTROL_COUNTS, "");
+    assert_int_equal(counted.runs[LEDGER_OK], 1);
+    assert_int_equal(counted.uncounted, 0);
+    scenario_end(sim);
+}
+
+static void slow_link_has_time_to_answer(void **state)
+{
+    (void)state;
+    struct sim *sim = sim_new(11, 3, scenario_time(START));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        sim->nodes[i]->profile = PROFILE_METERED;
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, MINUTES(1));
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "backup", .every_ms = HOURS(1)});
+    sim_run(sim, MINUTES(1));
+    sim->net->min_ms = sim->net->max_ms = 700;
+    sim_run(sim, MINUTES(8));
+    assert_true(scenario_all_connected(sim, NULL));
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/backup").exit_status, 0);
+    scenario_end(sim);
+}
+
 static void large_fleet_is_asked_and_watched_over_few_links(void **state)
 {
     (void)state;
@@ -377,6 +409,8 @@ int main(void)
         cmocka_unit_test(end_of_a_run_is_pushed_to_the_waiting_node),
         cmocka_unit_test(counts_equal_the_listed_runs),
         cmocka_unit_test(counts_say_what_they_leave_out),
+        cmocka_unit_test(idle_jobs_are_counted_without_a_disk_query_each),
+        cmocka_unit_test(slow_link_has_time_to_answer),
         cmocka_unit_test(large_fleet_is_asked_and_watched_over_few_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
