@@ -21,11 +21,13 @@ struct disk_budget disk_budget_of(int directory)
 {
     const uint64_t share = share_bytes(directory);
     const uint64_t unit = MIN_OF(share / 16, MIB) / (8 * KIB) * (8 * KIB);
+    const uint64_t wal_bytes = MIN_OF(share / 16, 16 * MIB);
+    const uint64_t other_bytes = 7 * unit + MAX_OF(wal_bytes, 3 * unit);
     return (struct disk_budget){
-        .database_bytes = MIN_OF(share - 10 * unit, 250 * MIB),
+        .database_bytes = MIN_OF(share - other_bytes, 250 * MIB),
         .store_reserve_bytes = 2 * unit,
         .transaction_bytes = unit,
-        .wal_bytes = MIN_OF(share / 16, 3 * MIB),
+        .wal_bytes = wal_bytes,
         .redo_log_bytes = unit / 2,
         .runner_reserve_bytes = unit / 2,
         .log_step_bytes = MAX_OF(unit / (64 * KIB), UINT64_C(1)) * 4 * KIB,

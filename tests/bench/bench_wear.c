@@ -3,12 +3,14 @@
 //
 //   bench_wear DIRECTORY FIRST COUNT BATCH    runs FIRST to FIRST + COUNT - 1, with two syncs for each BATCH
 //   runs
+//
+// Unless FIRST is 0, old runs are pruned as on a node that has reached its retention, so that FIRST remain.
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/unit/support/store/support_store.h"
 
-enum { JOB_COUNT = 20, GAP_MS = 3000 };
+enum { JOB_COUNT = 20, GAP_MS = 3000, RUNS_PER_PRUNING = 3 };
 
 static void write_run(struct support_store *store, int64_t number, bool waits)
 {
@@ -31,6 +33,16 @@ static void write_run(struct support_store *store, int64_t number, bool waits)
         support_store_settle(store);
 }
 
+// An agent prunes one job a minute, in which twenty ordinary jobs have three runs.
+static void prune_next_job(struct support_store *store, int64_t oldest_number)
+{
+    char job[16];
+    snprintf(job, sizeof job, "main/job%d", (int)(oldest_number / RUNS_PER_PRUNING % JOB_COUNT));
+    support_store_write(store, &(struct effect_write){.kind = EFFECT_WRITE_RETAIN,
+                                                      .job = job,
+                                                      .before_ms = SUPPORT_WALL_MS + oldest_number * GAP_MS});
+}
+
 int main(int argc, char **argv)
 {
     struct support_store store = {0};
@@ -42,8 +54,11 @@ int main(int argc, char **argv)
         snprintf(store.path, sizeof store.path, "%s/" STORE_FILE, argv[1]) >= (int)sizeof store.path)
         return 2;
     support_store_open(&store);
-    for (int64_t number = first; number < first + count; number++)
+    for (int64_t number = first; number < first + count; number++) {
         write_run(&store, number, number % batch == 0);
+        if (first && number % RUNS_PER_PRUNING == 0)
+            prune_next_job(&store, number - first);
+    }
     support_store_close(&store);
     return 0;
 }

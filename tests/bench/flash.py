@@ -21,14 +21,14 @@ NODE_COUNT = 3
 SETTLE_SECONDS = 65
 WINDOW_SECONDS = 180
 POLL_SECONDS = 10
-STORE_RUN_COUNT = 2000
+STORE_RUN_COUNT = 5500  # about one partition of the indexes
 
 
 class Disk:
     def __init__(self, path, stack):
         self.path, image = path, path + ".img"
         os.mkdir(path)
-        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, "512M"],
+        subprocess.run(["mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-N", "4096", image, "4G"],
                        check=True, capture_output=True)
         subprocess.run(["mount", "-o", "loop,noatime", image, path], check=True)
         stack.callback(subprocess.run, ["umount", "--lazy", path], check=False)
@@ -78,7 +78,7 @@ class PacedFleet:
 
 
 def store_cost_kb(disk, stored_count):
-    """Returns what the store alone writes per run when it has `stored_count` runs already."""
+    """Returns what the store alone writes per run when it has `stored_count` runs already, and prunes as many as it adds."""
     def write(*numbers):
         program = os.path.join(os.path.dirname(fleet.BINARY), "tests", "bench", "bench_wear")
         subprocess.run([program, ".", *map(str, numbers)], cwd=folder, check=True)
@@ -104,6 +104,6 @@ def measure(table, rounds):
                 name = f"disk writes per run and node, {paced.gap_seconds} s apart"
                 table.add(f"{name} (bare: back to back)", cost.result(), floor_kb, "kB", "<= 4")
                 table.add(f"{name} (bare: same pace)", cost.result(), paced_floor.result(), "kB", "<= 4")
-        for stored_count in (0, 20000):
+        for stored_count in (0, 20000, 100000):
             table.add(f"disk writes per run of a store with {stored_count} runs (bare: back to back)",
                       store_cost_kb(fleets[0].spare, stored_count), floor_kb, "kB", "<= 4")

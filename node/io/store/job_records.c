@@ -105,7 +105,7 @@ static int gather_items(struct database *database, const char *job, int64_t from
         if (!database_column_id(statement, 3, run.b, sizeof run.b) || run_id_equal(&run, &last_run))
             continue;
         last_run = run;
-        outcome = gather(database, "SELECT ledger, ?2 FROM segment WHERE run = ?1",
+        outcome = gather(database, "SELECT ledger, ?2" SCHEMA_OF_RUN("segment", "?1"),
                          SQL_VALUES(SQL_ID(last_run), SQL_NUMBER(at_ms)), rows);
     }
     sqlite3_reset(statement);

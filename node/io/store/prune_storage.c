@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/io/store/row_writer.h"
+#include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 
 enum {
@@ -30,7 +31,7 @@ enum {
                                          "e.last >= c.last AND e.kind <> 64))"
 
 // The job of segment `s`, or NULL if its run has been deleted.
-#define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
+#define JOB_OF_SEGMENT SCHEMA_FROM_SAME_RUN("job", "s", "TRUE")
 
 struct reference { // location of a ledger item or an output segment in the database
     int64_t ledger;
@@ -93,8 +94,8 @@ static int drop_items(struct database *database, const char *sql, const struct s
     static const char note[] =
         "INSERT INTO pruned SELECT job, last, ?3 FROM item WHERE ledger = ?1 AND position = ?2 ON CONFLICT "
         "(job) DO UPDATE SET last = excluded.last, cause = excluded.cause WHERE excluded.last > last";
-    static const char output[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND NOT EXISTS (SELECT "
-                                 "1 FROM item WHERE run = ?1)";
+    static const char output[] = "SELECT ledger, position" SCHEMA_OF_RUN(
+        "segment", "?1") "AND NOT EXISTS (SELECT 1" SCHEMA_OF_RUN("item", "?1") ")";
     struct references items = {0};
     size_t count;
     int outcome = gather(database, database_prepare(database, sql, values), &items);

@@ -5,6 +5,7 @@
 
 #include "node/io/store/job_records.h"
 #include "node/io/store/prune_storage.h"
+#include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
 
@@ -68,12 +69,16 @@ static int load_meta(struct result_set *set)
 // times.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
 #define LACKS_RESULT                                                                                         \
-    "kind = 64 AND (count = 1 AND NOT EXISTS (SELECT 1 FROM item r WHERE r.run = i.run AND r.kind = 66) "    \
-    "AND "                                                                                                   \
-    "NOT EXISTS (SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 AND " RESULT_OF_CLAIM                \
-    ") OR count > 1 AND count > ("                                                                           \
-    "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) FROM ("             \
-    "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM ") d))"
+    "kind = 64 AND (count = 1 AND " SCHEMA_FROM_SAME_RUN(                                                    \
+        "1", "i",                                                                                            \
+        "kind = 66") " IS NULL "                                                                             \
+                     "AND "                                                                                  \
+                     "NOT EXISTS (SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 "                   \
+                     "AND " RESULT_OF_CLAIM ") OR count > 1 AND count > ("                                   \
+                     "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) "  \
+                     "FROM ("                                                                                \
+                     "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM    \
+                     ") d))"
 // Selects the recent items, those of unexpired events and the claims that have no result. For an old claim
 // without a result, also selects the other runs and the tasks of its due time.
 static const char RECENT_OR_OPEN[] =
@@ -367,7 +372,9 @@ static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run
 
 static int answer_run(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item WHERE run >= ?1 AND run <= ?2" NEWEST_FIRST;
+    static const char sql[] = "SELECT" SERIES_COLUMNS SCHEMA_RUN_INDEX("item")
+        SCHEMA_ANY_PARTITION("ledger") " AND " SCHEMA_PREFIX("run") " BETWEEN " SCHEMA_PREFIX(
+            "?1") " AND " SCHEMA_PREFIX("?2") " AND run >= ?1 AND run <= ?2" NEWEST_FIRST;
     struct search search = {.limit = query->limit + 1};
     if (!prefix_bounds(query->run_prefix, &search.low, &search.high))
         return 0;
@@ -389,8 +396,9 @@ static int answer_run(struct result_set *set, const struct effect_query *query, 
 
 static int answer_segments(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
-    static const char sql[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND number >= ?2 ORDER BY "
-                              "number, ledger LIMIT ?3";
+    static const char sql[] =
+        "SELECT ledger, position" SCHEMA_OF_RUN("segment", "?1") "AND number >= ?2 ORDER BY "
+                                                                 "number, ledger LIMIT ?3";
     set->is_ordered = true;
     int outcome = gather(
         set, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));

@@ -11,7 +11,10 @@ static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
 
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 
-enum { VERSION = 11 };
+enum { VERSION = 12 };
+
+#define LEDGER_KEY SCHEMA_INDEX_KEY("row", "id")
+#define RUN_KEY    SCHEMA_INDEX_KEY("ledger", "run")
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
@@ -27,7 +30,7 @@ static const char TABLES[] =
 
     "CREATE TABLE ledger (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
     " envelope BLOB NOT NULL);"
-    "CREATE INDEX ledger_id ON ledger (" SCHEMA_PARTITION ", substr(id, 1, 6));"
+    "CREATE INDEX ledger_id ON ledger (" LEDGER_KEY ");"
     "CREATE INDEX ledger_cursor ON ledger (kind) WHERE kind = 68;"
 
     // `first` and `last` are the due times covered. For manual and event-triggered runs, both are the time of
@@ -39,7 +42,7 @@ static const char TABLES[] =
     " PRIMARY KEY (ledger, position)) WITHOUT ROWID;"
     "CREATE INDEX item_job ON item (job, last);"
     "CREATE INDEX item_last ON item (last);"
-    "CREATE INDEX item_run ON item (run) WHERE run IS NOT NULL;"
+    "CREATE INDEX item_run ON item (" RUN_KEY ") WHERE run IS NOT NULL;"
     "CREATE INDEX item_cause ON item (cause) WHERE cause IS NOT NULL;"
     "CREATE INDEX item_failed ON item (last) WHERE status BETWEEN 1 AND 8;"
     "CREATE INDEX item_range ON item (last) WHERE count > 1;"
@@ -66,7 +69,7 @@ static const char TABLES[] =
 
     "CREATE TABLE segment (ledger INTEGER NOT NULL, position INTEGER NOT NULL, run BLOB NOT NULL,"
     " number INTEGER NOT NULL, PRIMARY KEY (ledger, position)) WITHOUT ROWID;"
-    "CREATE INDEX segment_run ON segment (run, number);"
+    "CREATE INDEX segment_run ON segment (" RUN_KEY ", number);"
 
     "CREATE TABLE event_log (row INTEGER PRIMARY KEY, stamp INTEGER NOT NULL, job TEXT NOT NULL,"
     " occurrence BLOB, node BLOB NOT NULL, reason TEXT NOT NULL);"

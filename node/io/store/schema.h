@@ -18,15 +18,36 @@
 
 #include "proto/base/base.h"
 
-// Ids are hashes, so in a plain index each new ledger record would change a different page, and a large
-// database would write 5 kB for it. The index therefore has 16 partitions, of which one takes the next 16,384
-// records (Graefe, "Sorting and Indexing with Partitioned B-Trees", 2003), and holds only a prefix of the id.
-#define SCHEMA_PARTITION "((row >> 14) & 15)"
+// The ids of records and runs are hashes, so in a plain index each new one would change a different page, and
+// a large database would write 5 kB for it. Their indexes therefore have 32 partitions, of which one takes
+// the next 16,384 ledger rows (Graefe, "Sorting and Indexing with Partitioned B-Trees", 2003), and hold only
+// a prefix.
+#define SCHEMA_PARTITION(row)     "((" row " >> 14) & 31)"
+#define SCHEMA_PREFIX(id)         "substr(" id ", 1, 4)"
+#define SCHEMA_INDEX_KEY(row, id) SCHEMA_PARTITION(row) ", " SCHEMA_PREFIX(id)
+#define SCHEMA_ANY_PARTITION(row)                                                                            \
+    SCHEMA_PARTITION(row)                                                                                    \
+    " IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, "    \
+    "26, 27, 28, 29, 30, 31)"
+// The unary plus keeps SQLite from substituting the value into the indexed expression.
+#define SCHEMA_SAME_ID(id, value) SCHEMA_PREFIX(id) " = " SCHEMA_PREFIX(value) " AND +" id " = " value " "
+
 // Selects the row of the ledger record with id ?1. The index does not enforce that there is only one.
 #define SCHEMA_FIND_LEDGER                                                                                   \
-    "SELECT row FROM ledger INDEXED BY ledger_id WHERE " SCHEMA_PARTITION                                    \
-    " IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15) AND substr(id, 1, 6) = substr(?1, 1, 6) "    \
-    "AND +id = ?1"
+    "SELECT row FROM ledger INDEXED BY ledger_id WHERE " SCHEMA_ANY_PARTITION("row") " AND " SCHEMA_SAME_ID( \
+        "id", "?1")
+// FROM and WHERE clauses for the rows of one run in `table`, which is "item" or "segment".
+#define SCHEMA_RUN_INDEX(table) " FROM " table " INDEXED BY " table "_run WHERE run IS NOT NULL AND "
+#define SCHEMA_OF_RUN(table, run)                                                                            \
+    SCHEMA_RUN_INDEX(table) SCHEMA_ANY_PARTITION("ledger") " AND " SCHEMA_SAME_ID("run", run)
+// An expression for `column` of an item that meets `condition` and has the run of the outer row `other`, or
+// NULL. That row's own partition is searched first, because it nearly always has the item.
+#define SCHEMA_FROM_SAME_RUN(column, other, condition)                                                       \
+    "COALESCE((SELECT " column SCHEMA_RUN_INDEX("item")                                                      \
+        SCHEMA_PARTITION("ledger") " = " SCHEMA_PARTITION(other ".ledger") " AND " SCHEMA_SAME_ID(           \
+            "run", other ".run") "AND " condition                                                            \
+                                 "), (SELECT " column SCHEMA_OF_RUN("item", other ".run") "AND " condition   \
+                                                                                          "))"
 
 struct database;
 

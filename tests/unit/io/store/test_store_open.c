@@ -144,7 +144,7 @@ static void a_duplicate_is_found_in_every_partition_of_the_index(void **state)
     (void)state;
     const struct ledger_occurrence due = support_due("a", SUPPORT_WALL_MS);
     const struct ledger_claim claim = support_claim(&due);
-    for (int i = 0; i < 18; i++) {
+    for (int i = 0; i < 34; i++) {
         sqlite3 *connection;
         support_store_claim(fixture, &claim);
         support_store_close(fixture);
@@ -155,6 +155,32 @@ static void a_duplicate_is_found_in_every_partition_of_the_index(void **state)
         assert_int_equal(sqlite3_changes(connection), 1);
         sqlite3_close(connection);
         support_store_open(fixture);
+    }
+}
+
+// An old claim is loaded at startup only if it has no result, and its run would then count as lost.
+static void a_result_is_found_in_another_partition_than_its_claim(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence due = support_due("a", SUPPORT_WALL_MS - INT64_C(100) * 86400000);
+    const struct ledger_claim claim = support_claim(&due);
+    const struct ledger_result result = support_result(&due, LEDGER_OK);
+    struct support_rows rows;
+    sqlite3 *connection;
+    support_store_claim(fixture, &claim);
+    support_store_crowd(fixture, SUPPORT_WALL_MS);
+    support_store_close(fixture);
+    assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
+    assert_int_equal(
+        sqlite3_exec(connection, "INSERT INTO ledger VALUES (50000, x'00', 0, x'')", NULL, NULL, NULL),
+        SQLITE_OK);
+    sqlite3_close(connection);
+    support_store_open(fixture);
+    for (size_t has_result = 0; has_result < 2; has_result++) {
+        support_store_reload(fixture, &rows);
+        assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), !has_result);
+        support_rows_deinit(&rows);
+        support_store_result(fixture, &result);
     }
 }
 
@@ -233,6 +259,7 @@ int main(void)
         TEST(a_damaged_file_is_refused_with_advice),
         TEST(a_database_of_another_version_is_refused),
         TEST(a_duplicate_is_found_in_every_partition_of_the_index),
+        TEST(a_result_is_found_in_another_partition_than_its_claim),
         TEST(two_processes_do_not_share_a_store),
         TEST(wal_index_creates_no_shm_file),
         TEST(a_record_is_stored_once_and_stays_until_it_is_dropped),
