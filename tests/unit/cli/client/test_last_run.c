@@ -31,10 +31,10 @@ static void failure_is_not_explained_by_another_run_or_an_offline_node(void **st
     struct last_run last = last_run_find(rows, COUNT_OF(rows), LEDGER_FAILED);
     assert_true(last.status == LEDGER_FAILED && last.at_ms == 1000 && last.count == 1);
     assert_string_equal(last.node, "b");
-    assert_string_equal(last.reason, reason_text(exited.packed).text);
+    assert_string_equal(last.reason.packed, exited.packed);
     last = last_run_find(rows, 3, LEDGER_FAILED); // the failed run is not in the history
     assert_true(last.status == LEDGER_MISSED && last.at_ms == 2000);
-    assert_string_equal(last.reason, reason_text(offline).text);
+    assert_string_equal(last.reason.packed, offline);
     assert_int_equal(last_run_find(rows, COUNT_OF(rows), LEDGER_MISSED).count, 2);
 }
 
