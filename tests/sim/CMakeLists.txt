@@ -2,7 +2,8 @@
 # those that the programs at the end of this file name.
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
-list(FILTER sim_sources EXCLUDE REGEX "/(scenario_[^/]*|fast_crypto|random_runs|planted|planted_bugs|seeds|steps)\\.c$")
+list(FILTER sim_sources EXCLUDE REGEX
+     "/(scenario_[^/]*|fast_crypto|random_runs|planted|planted_bugs|seeds|steps|fleet_cost)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
@@ -32,9 +33,10 @@ target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
 foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers
-             hostile_worker profiles)
+             hostile_worker profiles thousand overload)
     target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
 endforeach()
+katydid_test(sim.hundreds NICE PROGRAM scenario_thousand 300 "extra_*")
 
 # Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
 # tools/sim tries new seeds.
@@ -43,6 +45,7 @@ target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)
 target_link_libraries(sim_seeds PRIVATE random_runs)
 katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
+katydid_test(sim.seeds_50_nodes NICE PROGRAM sim_seeds --nodes 50 --seed 5 --count 2 --parallel 2) # one of each kind
 # An owner reboots twice while one replica has no TCP and the next owner has no UDP.
 katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
 # A node without UDP sees one node reboot, and then must notice the death of another in time.
@@ -72,6 +75,12 @@ endif()
 add_executable(sim_steps random/steps.c)
 target_link_libraries(sim_steps PRIVATE sim_fast_crypto)
 target_link_options(sim_steps PRIVATE LINKER:--wrap=core_step)
+
+set(measured core_step sim_check_stepped sim_net_datagram sim_net_send crypto_sign_verify_detached free)
+list(TRANSFORM measured PREPEND "LINKER:--wrap=")
+add_executable(sim_fleet_cost random/fleet_cost.c)
+target_link_libraries(sim_fleet_cost PRIVATE sim)
+target_link_options(sim_fleet_cost PRIVATE ${measured})
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
 set(planted core_step envelope_verify_next table_add table_job_is_paused attempts_find due_next jobs_add_pending

@@ -119,10 +119,13 @@ static int compare_epochs(const struct ledger_epoch *a, const struct ledger_epoc
     return memcmp(a->node.b, b->node.b, sizeof a->node.b);
 }
 
+// Returns the machine of one of the first 64 nodes, whose promises are tracked, or else SIZE_MAX.
 static size_t index_of(const struct sim *sim, const struct node_id *id)
 {
-    const struct sim_node *node = sim_clone_find(sim, id);
-    return node ? node->index : SIZE_MAX;
+    for (size_t i = 0; i < MIN_OF(sim->node_count, (size_t)64); i++)
+        if (node_id_equal(&sim->fleet->identities[i].id, id))
+            return sim_clone_find(sim, id)->index;
+    return SIZE_MAX;
 }
 
 static void track_takeover(struct sim *sim, const struct job *job, struct sim_ownership *hold)

@@ -8,22 +8,22 @@
 
 enum { SAMPLE_MS = 200 };
 
-static uint32_t all_nodes(const struct sim *sim)
+static uint64_t all_nodes(const struct sim *sim)
 {
-    return (uint32_t)((UINT64_C(1) << sim->node_count) - 1);
+    return (uint64_t)((UINT64_C(1) << sim->node_count) - 1);
 }
 
 // Returns the nodes that `node` is connected to, including itself if it works.
-static uint32_t connected_to(const struct sim_topology *topology, size_t node)
+static uint64_t connected_to(const struct sim_topology *topology, size_t node)
 {
-    uint32_t nodes = 0;
+    uint64_t nodes = 0;
     for (size_t relay = 0; relay < SIM_CONNECTIVITY_NODES_MAX; relay++)
         if (topology->linked[node] >> relay & 1)
             nodes |= topology->linked[relay];
     return nodes;
 }
 
-static bool is_complete(const struct sim *sim, const struct sim_topology *topology, uint32_t nodes)
+static bool is_complete(const struct sim *sim, const struct sim_topology *topology, uint64_t nodes)
 {
     for (size_t i = 0; i < sim->node_count; i++)
         if (nodes >> i & 1 && connected_to(topology, i) != nodes)
@@ -37,7 +37,7 @@ static void find_links(const struct sim *sim, struct sim_topology *topology)
         for (size_t k = 0; k < sim->node_count; k++)
             if (topology->working >> i & topology->working >> k & 1 &&
                 (i == k || sim_net_can_dial(sim, i, k) || sim_net_can_dial(sim, k, i)))
-                topology->linked[i] |= 1u << k;
+                topology->linked[i] |= UINT64_C(1) << k;
 }
 
 static struct sim_topology observe(const struct sim *sim)
@@ -47,8 +47,8 @@ static struct sim_topology observe(const struct sim *sim)
         const struct sim_node *node = sim->nodes[i];
         bool works =
             sim_node_is_up(node) && !node->is_starved && !sim->net->tcp_blocks[i] && !sim->net->segment_loss;
-        topology.running |= (uint32_t)node->runner.is_running << i;
-        topology.working |= (uint32_t)works << i;
+        topology.running |= (uint64_t)node->runner.is_running << i;
+        topology.working |= (uint64_t)works << i;
         topology.break_count += node->process / 2 + node->moves;
     }
     find_links(sim, &topology);
@@ -101,27 +101,27 @@ bool sim_connectivity_has_fault(const struct sim *sim, uint64_t from_ms, uint64_
     return false;
 }
 
-static uint32_t find_connected(const struct sim *sim, uint64_t from_ms, uint64_t until_ms, bool needs_all)
+static uint64_t find_connected(const struct sim *sim, uint64_t from_ms, uint64_t until_ms, bool needs_all)
 {
     const struct sim_connectivity *timeline = &sim->check->connectivity;
-    uint32_t nodes = all_nodes(sim);
+    uint64_t nodes = all_nodes(sim);
     for (size_t i = 0; i < timeline->count; i++) {
         const struct sim_topology *topology = &timeline->items[i];
-        int running = __builtin_popcount(topology->running);
+        int running = __builtin_popcountll(topology->running);
         int needed = MAX_OF(needs_all ? running : running / 2 + 1, 1);
         for (size_t node = 0; overlaps(timeline, i, from_ms, until_ms) && node < sim->node_count; node++)
-            if (__builtin_popcount(connected_to(topology, node)) < needed)
-                nodes &= ~(1u << node);
+            if (__builtin_popcountll(connected_to(topology, node)) < needed)
+                nodes &= ~(UINT64_C(1) << node);
     }
     return nodes;
 }
 
-uint32_t sim_connectivity_to_all(const struct sim *sim, uint64_t from_ms, uint64_t until_ms)
+uint64_t sim_connectivity_to_all(const struct sim *sim, uint64_t from_ms, uint64_t until_ms)
 {
     return find_connected(sim, from_ms, until_ms, true);
 }
 
-uint32_t sim_connectivity_to_most(const struct sim *sim, uint64_t from_ms, uint64_t until_ms)
+uint64_t sim_connectivity_to_most(const struct sim *sim, uint64_t from_ms, uint64_t until_ms)
 {
     return find_connected(sim, from_ms, until_ms, false);
 }

@@ -11,13 +11,13 @@
 
 struct sim;
 
-enum { SIM_CONNECTIVITY_NODES_MAX = 32 };
+enum { SIM_CONNECTIVITY_NODES_MAX = 63 };
 
 struct sim_topology { // the masks have bit i set for node i
     uint64_t since_ms;
-    uint32_t running;                            // the agent is running, however badly
-    uint32_t working;                            // a subset of `running`
-    uint32_t linked[SIM_CONNECTIVITY_NODES_MAX]; // for each working node, the working nodes linked to it
+    uint64_t running;                            // the agent is running, however badly
+    uint64_t working;                            // a subset of `running`
+    uint64_t linked[SIM_CONNECTIVITY_NODES_MAX]; // for each working node, the working nodes linked to it
     uint64_t break_count; // process exits and broken connections so far, which may fall between two samples
     bool is_fault;        // something that worked before stopped working at since_ms
 };
@@ -33,8 +33,8 @@ void sim_connectivity_start(struct sim *sim);
 // Each of these is about the whole time from `from_ms` to `until_ms`.
 bool sim_connectivity_has_fault(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
 // Return the nodes that were connected to every running node, or to more than half of them.
-uint32_t sim_connectivity_to_all(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
-uint32_t sim_connectivity_to_most(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
+uint64_t sim_connectivity_to_all(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
+uint64_t sim_connectivity_to_most(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
 // Returns whether all nodes of the fleet were working and connected to each other.
 bool sim_connectivity_is_whole(const struct sim *sim, uint64_t from_ms, uint64_t until_ms);
 

@@ -172,12 +172,12 @@ static void check_eventually(struct sim *sim, const struct expected *expected, u
                  expected->name->full, seconds(expected->at_ms), seconds(at_ms));
 }
 
-static uint32_t eligible_nodes(const struct sim *sim, const struct sim_name *name)
+static uint64_t eligible_nodes(const struct sim *sim, const struct sim_name *name)
 {
-    uint32_t nodes = 0;
+    uint64_t nodes = 0;
     for (size_t i = 0; i < sim->node_count; i++)
         if (!name->job.node || strcmp(name->job.node, sim->nodes[i]->identity->name) == 0)
-            nodes |= 1u << i;
+            nodes |= UINT64_C(1) << i;
     return nodes;
 }
 

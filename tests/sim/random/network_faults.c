@@ -31,7 +31,7 @@ static void remove_wire(struct network_run *run, size_t one, size_t other)
         return;
     sim_net_cut_wire(sim, one, other);
     if (sim_connectivity_can_be_whole(sim)) {
-        run->missing_wires[one] |= 1u << other;
+        run->missing_wires[one] |= UINT64_C(1) << other;
         if (!(run->world->faults & SIM_STAR))
             sim_log(sim, "no wire between n%zu and n%zu", one + 1, other + 1);
     }
@@ -83,7 +83,7 @@ void network_choose_conditions(struct network_run *run)
         remove_wire(run, one, (size_t)sim_random(sim, count));
     }
     if (conditions & SIM_NO_UDP)
-        run->without_udp = sim_chance(sim, 500) ? UINT32_MAX : 1u << hub;
+        run->without_udp = sim_chance(sim, 500) ? UINT64_MAX : UINT64_C(1) << hub;
     restore_wires(run);
 }
 

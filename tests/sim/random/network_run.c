@@ -221,8 +221,9 @@ static void start_fleet(struct network_run *run)
 void network_run(struct random_run *world, uint64_t seed, int64_t start_wall_ms)
 {
     struct network_run run = {.world = world};
-    size_t spread = (size_t)(seed * 0x9e3779b97f4a7c15 >> 40) % (RANDOM_NODES_MAX - NETWORK_NODES_MIN + 1);
-    struct sim *sim = world->sim = sim_new(seed, NETWORK_NODES_MIN + spread, start_wall_ms);
+    size_t spread = (size_t)(seed * 0x9e3779b97f4a7c15 >> 40) % (NETWORK_NODES_MAX - NETWORK_NODES_MIN + 1);
+    struct sim *sim = world->sim =
+        sim_new(seed, world->wanted_count ? world->wanted_count : NETWORK_NODES_MIN + spread, start_wall_ms);
     start_fleet(&run);
     define_first_jobs(world);
     for (unsigned round = (unsigned)sim_between(sim, 1, ROUNDS_MAX); round > 0; round--) {

@@ -8,7 +8,7 @@
 
 #include "tests/sim/random/random_run.h"
 
-enum { NETWORK_NODES_MIN = 4, NETWORK_REQUESTS_MAX = 32 };
+enum { NETWORK_NODES_MIN = SIM_WORLD_NODES_MIN, NETWORK_NODES_MAX = 10, NETWORK_REQUESTS_MAX = 32 };
 
 struct network_request { // a manual run or an event
     const char *job;
@@ -18,8 +18,8 @@ struct network_request { // a manual run or an event
 
 struct network_run {
     struct random_run *world;
-    uint32_t missing_wires[RANDOM_NODES_MAX]; // for each node, the nodes that it never reaches
-    uint32_t without_udp;                     // bit i stands for node i
+    uint64_t missing_wires[RANDOM_NODES_MAX]; // for each node, the nodes that it never reaches
+    uint64_t without_udp;                     // bit i stands for node i
     struct network_request requests[NETWORK_REQUESTS_MAX];
     size_t request_count;
 };

@@ -80,12 +80,12 @@ static void heal(struct sim *sim, void *context, uint64_t number)
 static void partition(struct random_run *world, uint64_t for_ms)
 {
     struct sim *sim = world->sim;
-    unsigned side = (unsigned)sim_random(sim, 1u << sim->node_count);
+    uint64_t side = sim_random(sim, UINT64_C(1) << sim->node_count);
     unsigned ways = (unsigned)sim_between(sim, 1, 3); // one direction, the other, or both
     // Nodes that stay connected to each other
-    unsigned missing = sim_chance(sim, 300) ? (unsigned)sim_random(sim, 1u << sim->node_count) : 0;
-    sim_log(sim, "partition: side %x, directions %u, except %x, for %llu ms", side, ways, missing,
-            (unsigned long long)for_ms);
+    uint64_t missing = sim_chance(sim, 300) ? sim_random(sim, UINT64_C(1) << sim->node_count) : 0;
+    sim_log(sim, "partition: side %llx, directions %u, except %llx, for %llu ms", (unsigned long long)side,
+            ways, (unsigned long long)missing, (unsigned long long)for_ms);
     for (size_t i = 0; i < sim->node_count; i++) {
         for (size_t k = 0; k < sim->node_count; k++) {
             bool parts = (side >> i & 1) != (side >> k & 1);

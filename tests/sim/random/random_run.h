@@ -11,7 +11,7 @@
 #include "tests/sim/world/sim_node.h"
 
 enum {
-    RANDOM_NODES_MAX = 10,
+    RANDOM_NODES_MAX = SIM_WORLD_NODES_MAX,
     RANDOM_JOBS_MAX = 9,
     RANDOM_WORD_SIZE = 24,
     RANDOM_MIN_MS = 120 * 1000, // length of the fault phase
@@ -29,6 +29,7 @@ struct random_job {
 
 struct random_run {
     struct sim *sim;
+    size_t wanted_count; // number of nodes, or 0 if the seed decides
     unsigned faults;
     uint64_t end_ms;
     bool is_over;

@@ -34,7 +34,8 @@ double monotonic_seconds(void)
 
 static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
 {
-    struct sim_world_result result = batch->is_crossings ? crossing_run(seed) : sim_world_run(seed);
+    struct sim_world_result result =
+        batch->is_crossings ? crossing_run(seed) : sim_world_run(seed, batch->node_count);
     ssize_t written = write(out, &result, sizeof result);
     fflush(NULL);
     _exit(written == (ssize_t)sizeof result ? 0 : 1);

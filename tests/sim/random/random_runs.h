@@ -10,6 +10,7 @@ struct seed_batch {
     uint64_t first, count;          // range of seeds
     double seconds;                 // no run starts after this time, except the first
     size_t parallel;                // maximum number of concurrent runs
+    size_t node_count;              // size of each fleet, or 0 if the seed decides
     bool keep_going;                // continue after a failure
     bool is_crossings;              // the seeds give crossing runs (crossing_run.h), not random runs
     bool (*accepts)(uint64_t seed); // selects seeds from the range; NULL for all

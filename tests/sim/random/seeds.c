@@ -1,7 +1,7 @@
 // seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
 //
 //   sim_seeds [--crossings] [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud]
-//             [--twice | --traces]
+//             [--twice | --traces] [--nodes N]
 //
 // The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
 // is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
@@ -31,6 +31,7 @@ struct tally {
     uint64_t first;
     bool is_second, is_crossings;
     uint64_t differing;
+    char mode[32]; // the options that a replay needs besides the seed
 };
 
 static void print_faults(unsigned troubles)
@@ -55,7 +56,7 @@ static void print_result(const struct tally *tally, uint64_t seed, const struct 
     if (result->failure[0])
         printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s%s--seed %llu --count 1 --loud\n",
                (unsigned long long)seed, result->failure, getenv("SIM_SANITIZE") ? "--sanitize " : "",
-               tally->is_crossings ? "--crossings " : "", (unsigned long long)seed);
+               tally->mode, (unsigned long long)seed);
 }
 
 static void record_result(void *context, uint64_t seed, const struct sim_world_result *result)
@@ -107,6 +108,10 @@ static int run_all(struct seed_batch *batch, bool twice)
     struct tally tally = {.first = batch->first, .is_crossings = batch->is_crossings};
     uint64_t failed, failed_again = 0, idle = 0;
     double start_s = monotonic_seconds();
+    if (batch->is_crossings)
+        snprintf(tally.mode, sizeof tally.mode, "--crossings ");
+    else if (batch->node_count)
+        snprintf(tally.mode, sizeof tally.mode, "--nodes %zu ", batch->node_count);
     if (twice)
         tally.traces = base_alloc((size_t)batch->count, sizeof *tally.traces);
     uint64_t done = seed_batch_run(batch, record_result, &tally, &failed);
@@ -164,17 +169,13 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"count", required_argument, NULL, 'c'},
-                                            {"seconds", required_argument, NULL, 't'},
-                                            {"parallel", required_argument, NULL, 'p'},
-                                            {"go-on", no_argument, NULL, 'g'},
-                                            {"loud", no_argument, NULL, 'l'},
-                                            {"twice", no_argument, NULL, '2'},
-                                            {"traces", no_argument, NULL, 'r'},
-                                            {"scramble", no_argument, NULL, 'x'},
-                                            {"crossings", no_argument, NULL, 'o'},
-                                            {0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
+        {"nodes", required_argument, NULL, 'n'},   {"go-on", no_argument, NULL, 'g'},
+        {"loud", no_argument, NULL, 'l'},          {"twice", no_argument, NULL, '2'},
+        {"traces", no_argument, NULL, 'r'},        {"scramble", no_argument, NULL, 'x'},
+        {"crossings", no_argument, NULL, 'o'},     {0}};
     struct seed_batch batch = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
@@ -187,6 +188,8 @@ int main(int argc, char **argv)
             batch.seconds = atof(optarg);
         else if (option == 'p')
             batch.parallel = (size_t)MAX_OF(atoi(optarg), 1);
+        else if (option == 'n')
+            batch.node_count = strtoul(optarg, NULL, 10);
         else if (option == 'g')
             batch.keep_going = true;
         else if (option == 'o')
@@ -204,6 +207,12 @@ int main(int argc, char **argv)
     }
     if ((twice || traces) && batch.count == UINT64_MAX) {
         fprintf(stderr, "sim_seeds: --twice and --traces need --count\n");
+        return 2;
+    }
+    if (batch.node_count && (batch.is_crossings || batch.node_count < SIM_WORLD_NODES_MIN ||
+                             batch.node_count > SIM_WORLD_NODES_MAX)) {
+        fprintf(stderr, "sim_seeds: --nodes must be from %d to %d, and does not apply to --crossings\n",
+                SIM_WORLD_NODES_MIN, SIM_WORLD_NODES_MAX);
         return 2;
     }
     if (batch.seconds < 0)

@@ -84,7 +84,8 @@ static void choose_faults(struct random_run *world)
     world->end_ms = sim_between(sim, RANDOM_MIN_MS, RANDOM_MAX_MS);
     world->joined_count = sim->node_count;
     if (world->faults & SIM_JOINS && sim->node_count > 1)
-        world->joined_count -= (size_t)sim_between(sim, 1, sim->node_count - 1);
+        world->joined_count -=
+            (size_t)sim_between(sim, 1, MIN_OF(sim->node_count, (size_t)MIXED_NODES_MAX) - 1);
     else if (world->faults & SIM_CLONES)
         world->joined_count--; // reserve a machine for the clone
     sim_fleet_make_late(sim->fleet, world->joined_count);
@@ -110,7 +111,7 @@ static void choose_queue(struct sim *sim, struct sim_node *node)
 
 static void set_up(struct random_run *world, uint64_t seed, uint64_t random)
 {
-    size_t nodes = 1 + (size_t)(random >> 33) % MIXED_NODES_MAX;
+    size_t nodes = world->wanted_count ? world->wanted_count : 1 + (size_t)(random >> 33) % MIXED_NODES_MAX;
     struct sim *sim = world->sim = sim_new(seed, nodes, choose_start_ms(random >> 7));
     choose_faults(world);
     random_choose_profiles(world);
@@ -175,10 +176,11 @@ struct sim_world_result sim_world_result_of(struct sim *sim)
     return result;
 }
 
-struct sim_world_result sim_world_run(uint64_t seed)
+struct sim_world_result sim_world_run(uint64_t seed, size_t node_count)
 {
     struct random_run *world = base_alloc(1, sizeof *world);
     uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
+    world->wanted_count = node_count;
     if (sim_world_is_network_run(seed))
         network_run(world, seed, choose_start_ms(random >> 7));
     else

@@ -48,6 +48,7 @@ enum sim_fault {
 };
 
 enum { SIM_FAULT_COUNT = 31 };
+enum { SIM_WORLD_NODES_MIN = 4, SIM_WORLD_NODES_MAX = 63 }; // for a chosen size; sets of nodes are bit masks
 
 const char *sim_fault_text(size_t bit);
 
@@ -69,8 +70,8 @@ bool sim_world_is_network_run(uint64_t seed); // otherwise the seed gives a mixe
 // At every step: see sim_check.h. Periodically: no node is considered dead while all are connected, and no
 // outcome regresses. At the end: all nodes see each other, all tables are equal, each job has one owner, all
 // nodes report the same single outcome per due time, and every record is fully replicated. Duplicate runs are
-// allowed only if nodes were separated.
-struct sim_world_result sim_world_run(uint64_t seed);
+// allowed only if nodes were separated. With a `node_count` of 0, the seed decides the size of the fleet.
+struct sim_world_result sim_world_run(uint64_t seed, size_t node_count);
 // Returns what a finished simulation knows of its result, which leaves out the jobs and faults.
 struct sim_world_result sim_world_result_of(struct sim *sim);
 
