@@ -30,6 +30,7 @@ import metered  # noqa: E402
 import processes  # noqa: E402
 import queries  # noqa: E402
 import serf  # noqa: E402
+import scale  # noqa: E402
 import serving  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
@@ -369,7 +370,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
-         "metered": metered.measure,
+         "metered": metered.measure, "scale": scale.measure,
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 
 
