@@ -1,6 +1,7 @@
 #include "gossip/failure_detector.h"
 
 #include "gossip/bootstrap_introducers.h"
+#include "gossip/clock_sampling.h"
 #include "gossip/state.h"
 
 // Returns the period over which the probes outside the regular cycle are spread. Without spreading, all nodes
@@ -128,22 +129,6 @@ void detector_check(struct gossip *gossip, struct members_node *node, const stru
     probe_start(&gossip->probe, node, kind, (struct probe_time){gossip->now_ms, gossip->wall_ms}, at);
 }
 
-static void sample_clock(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
-{
-    struct clock_offset_sample sample = {
-        .sent_ms = ack->ping.sent_ms,
-        .received_ms = gossip->now_ms,
-        .sent_wall_ms = ack->ping.sent_wall_ms,
-        .received_wall_ms = gossip->wall_ms,
-        .peer_wall_ms = ack->peer_wall_ms,
-    };
-    if (ack->ping.sent_ms >= node->clock_since_ms)
-        clock_offset_add(&node->clock, &sample);
-    if (node->clock.known)
-        node->clock_before_ms = node->clock.offset_ms;
-    node->clock_doubted = ack->is_doubted;
-}
-
 // Updates the path MTU state from an ack. One lost large ping may be chance, so the test is repeated
 // immediately.
 static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct detector_ack *ack)
@@ -173,7 +158,7 @@ void detector_acked(struct gossip *gossip, struct members_node *node, const stru
         gossip->members.routes.loss_ms = gossip->now_ms;
     (void)routes_answered(&gossip->members, node, ROUTES_DATAGRAM, NULL);
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
-    sample_clock(gossip, node, ack);
+    clock_sampling_on_ack(gossip, node, ack);
     members_confirm(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
     detector_reset_timer(gossip, node);
     node->reached = ack->ping.pinged;

@@ -14,6 +14,8 @@ static bool is_measured(const struct gossip *gossip, const struct members_node *
         return true;
     if (node->clock.known)
         return gossip->now_ms - node->clock.at_ms <= SAMPLE_INTERVALS * profile_interval_ms(pace);
+    if (node->monitors.turn_ms && node->answered)
+        return true;
     return !monitors_is_hidden(node) &&
            monitors_include(gossip_find(gossip, &gossip->members.self), &node->id);
 }
@@ -32,6 +34,7 @@ void gossip_forget_clocks(struct gossip *gossip)
 {
     for (size_t i = 0; i < gossip->members.count; i++)
         gossip->members.nodes[i]->clock = (struct clock_offset){0};
+    gossip->members.monitors.compare_ms = gossip->now_ms;
     probe_hurry(&gossip->probe, gossip->now_ms);
 }
 

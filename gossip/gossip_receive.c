@@ -1,4 +1,5 @@
 // gossip_receive.c - decodes incoming gossip packets and dispatches their contents.
+#include "gossip/clock_sampling.h"
 #include "gossip/failure_detector.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
@@ -109,7 +110,7 @@ static void handle_ack(struct gossip *gossip, const struct packet_builder_target
 static void handle_stream_ack(struct gossip *gossip, const struct packet_builder_target *peer,
                               const struct packet *ack)
 {
-    struct probe_success ping;
+    struct probe_success ping = {0};
     struct members_node *node = members_find(&gossip->members, &peer->node);
     bool is_awaited = probe_find(&gossip->probe, ack->sequence) != NULL;
     if ((!probe_stream_acked(&gossip->probe, &peer->node, ack->sequence, &ping.sent_ms) &&
@@ -119,6 +120,12 @@ static void handle_stream_ack(struct gossip *gossip, const struct packet_builder
     if (node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch);
     detector_stream_acked(gossip, node, ping.sent_ms, is_awaited);
+    // A slow member behind NAT answers no datagrams, so this is the only way to measure its clock.
+    const uint64_t trip_ms = gossip->now_ms - ping.sent_ms;
+    ping.sent_wall_ms = gossip->wall_ms - (int64_t)trip_ms;
+    if (node->profile != PROFILE_LAN && trip_ms <= probe_limit_ms(&gossip->probe, node))
+        clock_sampling_on_ack(gossip, node,
+                              &(struct detector_ack){ping, (int64_t)ack->wall_ms, ack->is_doubted});
     mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
@@ -205,8 +212,14 @@ void gossip_stream_active(struct gossip *gossip, const struct node_id *from, con
 void gossip_set_linked(struct gossip *gossip, const struct node_id *id, bool has_link)
 {
     struct members_node *node = members_find(&gossip->members, id);
-    if (node)
-        node->route.has_link = has_link;
+    if (!node)
+        return;
+    node->route.has_link = has_link;
+    // A slow probe takes seconds to try the link, and a node that has just started would go on alone.
+    if (has_link && node->profile != PROFILE_LAN && !node->confirmed && members_is_live(node)) {
+        detector_check(gossip, node, NULL);
+        probe_stream(&gossip->probe, id, gossip->now_ms);
+    }
 }
 
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes packet)

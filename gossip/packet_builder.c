@@ -321,6 +321,11 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
     return count;
 }
 
+static bool gets_random_gossip(const struct gossip *gossip, const struct members_node *node)
+{
+    return accepts_rumors(&gossip->members, node) && !monitors_is_leaf(&gossip->members, node);
+}
+
 // Tries to pick the members of a round by rejection sampling, which spares a large fleet a pass over all.
 static bool draw_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
@@ -331,7 +336,7 @@ static bool draw_members(struct gossip *gossip, struct members_node *chosen[GOSS
         chosen[count] = gossip->members.nodes[random_below(&gossip->random, gossip->members.count)];
         while (chosen[first] != chosen[count])
             first++;
-        count += first == count && accepts_rumors(&gossip->members, chosen[count]);
+        count += first == count && gets_random_gossip(gossip, chosen[count]);
     }
     return count == GOSSIP_FAN_OUT;
 }
@@ -344,7 +349,7 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
         return GOSSIP_FAN_OUT;
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (!accepts_rumors(&gossip->members, node) || monitors_is_leaf(&gossip->members, node))
+        if (!gets_random_gossip(gossip, node))
             continue;
         uint64_t place = random_slot(&gossip->random, seen++, GOSSIP_FAN_OUT);
         if (place < GOSSIP_FAN_OUT)

@@ -251,8 +251,14 @@ static void ping_again(struct probe *probe, struct probe_pending *pending, const
 void probe_stream(struct probe *probe, const struct node_id *target, uint64_t now_ms)
 {
     struct probe_pending *pending = find_target(probe, target);
-    if (pending)
-        ping_over_stream(probe, pending, now_ms);
+    const struct members_node *node = members_find(probe->members, target);
+    if (!pending || !node)
+        return;
+    // The first ping may have been lost with an earlier link, and a slow probe takes seconds to time out.
+    if (pending->streamed_ms && pending->streamed_ms < now_ms && node->profile != PROFILE_LAN &&
+        !node->confirmed)
+        action_add(probe, pending, PROBE_STREAM);
+    ping_over_stream(probe, pending, now_ms);
 }
 
 static void start_indirect(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)

@@ -275,6 +275,59 @@ static void failure_is_noticed_although_the_monitors_restart(void **state)
     scenario_end(sim);
 }
 
+static void wrong_clock_is_outvoted_by_slow_nodes(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *letters;
+        size_t wrong;
+    } CASES[] = {{"lMMM", 0}, {"mMMM", 0}, {"llM", 0}, {"lwww", 3}, {"lmmm", 3}, {"lmM", 2}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct sim *sim = begin(i + 1, CASES[i].letters);
+        sim_run(sim, MINUTES(10));
+        sim_node_step_clock(sim->nodes[CASES[i].wrong], HOURS(3));
+        sim_run(sim, CLOCK_QUERY_MS);
+        for (int round = 0; round < 2; round++) {
+            for (size_t k = 0; k < sim->node_count; k++)
+                assert_int_equal(sim->nodes[k]->core->self.clock.is_distrusted, k == CASES[i].wrong);
+            sim_run(sim, MINUTES(6));
+        }
+        scenario_end(sim);
+    }
+}
+
+static void clocks_stay_measured_when_round_trips_vary(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, "llw");
+    sim->net->max_ms = 200;
+    for (int i = 0; i < 30; i++) {
+        sim_run(sim, SECONDS(10));
+        assert_int_equal(last_node(sim)->core->self.clock.peer_count, 2);
+    }
+    scenario_end(sim);
+}
+
+static void slow_node_gets_no_random_gossip_in_a_large_fleet(void **state)
+{
+    (void)state;
+    enum { EDIT_COUNT = 5, COPY_BYTES = 500 };
+    struct sim *sim = scenario_begin_large(1, 130, "2026-09-22 10:00:00");
+    struct sim_node *slow = last_node(sim);
+    slow->profile = PROFILE_METERED;
+    sim_node_kill(slow);
+    sim_node_start(slow);
+    sim_run(sim, MINUTES(2));
+    const uint64_t before = slow->wire_bytes;
+    for (uint64_t i = 1; i <= EDIT_COUNT; i++) {
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "edited", .every_ms = HOURS(i)});
+        sim_run(sim, SECONDS(3));
+    }
+    print_message("%u bytes per edit\n", (unsigned)(slow->wire_bytes - before) / EDIT_COUNT);
+    assert_in_range((slow->wire_bytes - before) / EDIT_COUNT, 1, 2 * MONITORS_COUNT * COPY_BYTES);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +340,9 @@ int main(void)
         cmocka_unit_test(edits_and_manual_runs_reach_a_quiet_slow_node_at_once),
         cmocka_unit_test(long_round_trips_raise_no_alarm),
         cmocka_unit_test(failure_is_noticed_although_the_monitors_restart),
+        cmocka_unit_test(wrong_clock_is_outvoted_by_slow_nodes),
+        cmocka_unit_test(clocks_stay_measured_when_round_trips_vary),
+        cmocka_unit_test(slow_node_gets_no_random_gossip_in_a_large_fleet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
