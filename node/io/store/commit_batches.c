@@ -120,6 +120,42 @@ static int limit_wal(struct commit *commit)
     return database_checkpoint(commit->database, wal_bytes > budget->wal_bytes + budget->transaction_bytes);
 }
 
+// Returns the size limit of the database. It is below the budget if other files leave too little space, so
+// that the node does not fill the disk itself; but it is not lowered below the size that the database has. A
+// third of the space stays free, because deleting history first writes the changed pages to the WAL.
+static uint64_t size_limit_bytes(struct commit *commit)
+{
+    int64_t pages = 0;
+    if (database_number(commit->database, "PRAGMA page_count", NULL, &pages))
+        return commit->budget.database_bytes;
+    const uint64_t size = (uint64_t)pages * DATABASE_PAGE_SIZE;
+    const uint64_t space = size + disk_budget_free_bytes(commit->directory);
+    const uint64_t usable = (space - MIN_OF(space, commit->budget.store_reserve_bytes)) / 3 * 2;
+    const uint64_t least = MAX_OF(size, (uint64_t)DISK_BUDGET_DATABASE_MIN_BYTES);
+    const uint64_t limit = MAX_OF(usable, least);
+    return MIN_OF(limit, commit->budget.database_bytes);
+}
+
+// Sends EVENT_STORE_SPACE if a value has changed.
+static int report_space(struct commit *commit, uint64_t size_max_bytes)
+{
+    struct event_store_space space = {.size_max_bytes = size_max_bytes,
+                                      .needed_bytes =
+                                          reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
+    int outcome;
+    sqlite3_stmt *statement =
+        database_prepare(commit->database, "SELECT dropped, dropped_at FROM state", NULL);
+    while (database_next(commit->database, statement, &outcome)) {
+        space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
+        space.dropped_ms = sqlite3_column_int64(statement, 1);
+    }
+    if (space.size_max_bytes != commit->space.size_max_bytes ||
+        space.dropped_count != commit->space.dropped_count)
+        reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
+    commit->space = space;
+    return outcome;
+}
+
 static int commit_part(struct commit *commit, struct request_list *writes)
 {
     int outcome = perform_all(commit, writes);
@@ -246,42 +282,6 @@ void commit_tick(struct commit *commit)
         int outcome = transaction_commit(&commit->transaction);
         check(commit, outcome ? outcome : limit_wal(commit));
     }
-}
-
-// Returns the size limit of the database. It is below the budget if other files leave too little space, so
-// that the node does not fill the disk itself; but it is not lowered below the size that the database has. A
-// third of the space stays free, because deleting history first writes the changed pages to the WAL.
-static uint64_t size_limit_bytes(struct commit *commit)
-{
-    int64_t pages = 0;
-    if (database_number(commit->database, "PRAGMA page_count", NULL, &pages))
-        return commit->budget.database_bytes;
-    const uint64_t size = (uint64_t)pages * DATABASE_PAGE_SIZE;
-    const uint64_t space = size + disk_budget_free_bytes(commit->directory);
-    const uint64_t usable = (space - MIN_OF(space, commit->budget.store_reserve_bytes)) / 3 * 2;
-    const uint64_t least = MAX_OF(size, (uint64_t)DISK_BUDGET_DATABASE_MIN_BYTES);
-    const uint64_t limit = MAX_OF(usable, least);
-    return MIN_OF(limit, commit->budget.database_bytes);
-}
-
-// Sends EVENT_STORE_SPACE if a value has changed.
-static int report_space(struct commit *commit, uint64_t size_max_bytes)
-{
-    struct event_store_space space = {.size_max_bytes = size_max_bytes,
-                                      .needed_bytes =
-                                          reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
-    int outcome;
-    sqlite3_stmt *statement =
-        database_prepare(commit->database, "SELECT dropped, dropped_at FROM state", NULL);
-    while (database_next(commit->database, statement, &outcome)) {
-        space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
-        space.dropped_ms = sqlite3_column_int64(statement, 1);
-    }
-    if (space.size_max_bytes != commit->space.size_max_bytes ||
-        space.dropped_count != commit->space.dropped_count)
-        reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
-    commit->space = space;
-    return outcome;
 }
 
 void commit_start(struct commit *commit)
