@@ -156,6 +156,32 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
     return outcome;
 }
 
+// Enforces the size limit. On a full disk the last limit stays in force: otherwise mandatory writes would
+// take up any space that is freed, and the disk would stay full for good.
+static int sweep_if_due(struct commit *commit)
+{
+    const bool is_full = commit->state == EVENT_STORAGE_FULL;
+    const uint64_t last_bytes =
+        commit->space.size_max_bytes ? commit->space.size_max_bytes : commit->budget.database_bytes;
+    if (commit->unswept_bytes < last_bytes / COMMIT_SWEEP_PART &&
+        (is_full || commit->unswept < COMMIT_SWEEP_COUNT))
+        return 0;
+    const uint64_t size_max_bytes = is_full ? last_bytes : size_limit_bytes(commit);
+    uint64_t dropped = 0;
+    commit->unswept = 0;
+    commit->unswept_bytes = 0;
+    int outcome = transaction_begin(&commit->transaction);
+    if (!outcome)
+        outcome = prune_sweep(commit->database, size_max_bytes, &dropped);
+    if (!outcome && dropped)
+        outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
+                               SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
+    outcome = dropped ? transaction_end(&commit->transaction, outcome, false) : end_batch(commit, outcome);
+    if (!outcome)
+        outcome = report_space(commit, size_max_bytes);
+    return outcome ? outcome : limit_wal(commit);
+}
+
 static int commit_part(struct commit *commit, struct request_list *writes)
 {
     int outcome = perform_all(commit, writes);
@@ -188,6 +214,8 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
         outcome = commit_part(commit, &part);
         request_move(writes, &part);
         *writes = part;
+        if (!outcome && writes->first) // a backlog can be larger than the size limit
+            outcome = sweep_if_due(commit);
     }
     return outcome;
 }
@@ -294,24 +322,8 @@ void commit_start(struct commit *commit)
 
 void commit_sweep(struct commit *commit)
 {
-    bool is_due = commit->unswept >= COMMIT_SWEEP_COUNT ||
-                  commit->unswept_bytes >= commit->space.size_max_bytes / COMMIT_SWEEP_PART;
-    if (commit->state != EVENT_STORAGE_OK || !is_due)
-        return;
-    const uint64_t size_max_bytes = size_limit_bytes(commit);
-    uint64_t dropped = 0;
-    commit->unswept = 0;
-    commit->unswept_bytes = 0;
-    int outcome = transaction_begin(&commit->transaction);
-    if (!outcome)
-        outcome = prune_sweep(commit->database, size_max_bytes, &dropped);
-    if (!outcome && dropped)
-        outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
-                               SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
-    outcome = dropped ? transaction_end(&commit->transaction, outcome, false) : end_batch(commit, outcome);
-    if (!outcome)
-        outcome = report_space(commit, size_max_bytes);
-    check(commit, outcome ? outcome : limit_wal(commit));
+    if (commit->state != EVENT_STORAGE_FAILED)
+        check(commit, sweep_if_due(commit));
 }
 
 bool commit_has_tasks(const struct commit *commit)

@@ -428,6 +428,27 @@ static void store_never_fills_a_disk_of_one_megabyte(void **state)
     wait_for(EVENT_STORAGE_OK);
 }
 
+// The writes that waited for space are several times the size of the disk.
+static void size_limit_holds_for_a_backlog(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    need_disk();
+    assert_int_equal(mount(NULL, fixture.directory, NULL, MS_REMOUNT, "size=1m"), 0);
+    fill_store();
+    fill_disk();
+    for (uint32_t index = 0; index < 200; index++)
+        put_output(10000 + index, EFFECT_WRITE_MUST);
+    for (uint64_t number = 1; number <= 2; number++) { // a reply means that the writes were attempted
+        struct effect_query query = {.query = number, .kind = EFFECT_QUERY_EVENT_LOG, .job = ""};
+        support_store_query(&fixture, &query, &rows);
+        support_rows_deinit(&rows);
+        assert_int_equal(truncate(filler, 0), 0);
+    }
+    assert_int_equal(fixture.settled, fixture.ticket);
+    assert_int_equal(fixture.storage, EVENT_STORAGE_OK);
+}
+
 // The claim and its first result are the oldest items, but nine of its due times are still to come.
 static void size_limit_spares_open_claims_and_the_last_output(void **state)
 {
@@ -474,6 +495,7 @@ int main(void)
         TEST(logged_writes_survive_a_failed_commit_and_a_restart),
         TEST(store_never_fills_a_disk_of_one_megabyte),
         TEST(size_limit_spares_open_claims_and_the_last_output),
+        TEST(size_limit_holds_for_a_backlog),
         TEST(size_limit_yields_to_other_files),
         TEST(freed_space_is_detected),
         TEST(store_starts_on_full_disk_without_reserve),
