@@ -68,8 +68,10 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
 static bool may_have_output(const struct api *api, const struct answer *answer,
                             const struct history_item *due, const struct history_run *run)
 {
+    const bool may_have_started = due->skip == LEDGER_OPEN || due->skip == LEDGER_CANCELLED;
     return run->status != LEDGER_OPEN || due->skip == LEDGER_LOST || runs_has(api->runs, &run->run) ||
-           answer_is_live(answer, &run->run) || fleet_is_offline(api->fleet, &run->executor);
+           answer_is_live(answer, &run->run) ||
+           (may_have_started && fleet_is_offline(api->fleet, &run->executor));
 }
 
 // Returns the history entry of the newest selected run that has started, or NULL. If that run is one task of

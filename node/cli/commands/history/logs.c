@@ -172,6 +172,8 @@ static int follow(const struct command_line *line, struct client *client, const 
     }
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
+    else if (!has_output && client->end.exit_status == COMMAND_PARTIAL && !client->end.text[0])
+        print_notice("the nodes that answered have no output of this run");
     if (printer.is_line_open && !printer.is_raw && isatty(STDOUT_FILENO))
         putchar('\n');
     return printer.has_failed ? COMMAND_FAILED : client_end(client);

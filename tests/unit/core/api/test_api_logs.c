@@ -82,6 +82,32 @@ static void newest_started_run_is_the_default(void **state)
     assert_int_equal(got->last.exit_status, 0);
 }
 
+static void skipped_claim_of_an_offline_node_is_not_the_last_run(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence due = {.job = "main/backup",
+                                          .incarnation = 1,
+                                          .schedule_version = 1,
+                                          .due_ms = SUPPORT_WALL_MS + 2 * MINUTE_MS};
+    struct event_row claim = {.kind = EVENT_ROW_CLAIM, .signer = other};
+    struct event_row skip = {.kind = EVENT_ROW_SKIP, .signer = other};
+    claim.is.claim =
+        (struct ledger_claim){.occurrence = due, .run = {{2}}, .executor = other, .attempt = 1, .count = 1};
+    skip.is.skip = (struct ledger_skip){
+        .occurrence = due, .last_due_ms = due.due_ms, .count = 1, .status = LEDGER_SKIPPED, .reason = ""};
+    support_core_lose(core, &other);
+    query_logs("");
+    give_run(1, 1, 3);
+    support_client_row(core, &claim, &other);
+    support_client_row(core, &skip, &other);
+    support_client_rows_done(core);
+    give_segment(1, 0, bytes_of_text("one"));
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 1);
+    assert_memory_equal(got->replies[0].is.log.data.data, "one", 3);
+}
+
 static void segments_are_sorted_and_deduplicated(void **state)
 {
     (void)state;
@@ -172,9 +198,13 @@ static void missing_run_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(newest_started_run_is_the_default),         TEST(segments_are_sorted_and_deduplicated),
-        TEST(next_page_waits_until_the_client_has_read), TEST(discarded_output_is_reported),
-        TEST(missing_and_forged_output_is_named),        TEST(missing_run_is_an_error),
+        TEST(newest_started_run_is_the_default),
+        TEST(segments_are_sorted_and_deduplicated),
+        TEST(next_page_waits_until_the_client_has_read),
+        TEST(discarded_output_is_reported),
+        TEST(missing_and_forged_output_is_named),
+        TEST(missing_run_is_an_error),
+        TEST(skipped_claim_of_an_offline_node_is_not_the_last_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
