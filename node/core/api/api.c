@@ -19,6 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { FULL_DISK_WAIT_MS = 15000 };
+
 typedef void api_continue(struct api *api, struct answer *answer);
 
 // Handlers by request kind. If `start` sends a query, `finish` is called once all nodes have replied; without
@@ -203,6 +205,19 @@ static void continue_counting(struct api *api, struct answer *answer)
     api_peer_done(api, query, NULL);
 }
 
+// Ends the requests whose writes wait for disk space. The writes stay queued in the store.
+static void end_unsaved_requests(struct api *api)
+{
+    for (size_t i = api->answers->count; i-- > 0;) {
+        struct answer *answer = api->answers->items[i];
+        if (answer->stage == ANSWER_STORING && api->self->now_ms - answer->began_ms >= FULL_DISK_WAIT_MS)
+            answer_close(
+                api->answers, answer, 5,
+                "this node's disk is full, so the change is not saved yet and a restart can undo it; "
+                "free some space (`katydid status` says how much)");
+    }
+}
+
 void api_tick(struct api *api)
 {
     static api_continue *const MORE[ANSWER_STAGE_COUNT] = {
@@ -232,6 +247,8 @@ void api_tick(struct api *api)
         if (MORE[answer->stage])
             MORE[answer->stage](api, answer);
     }
+    if (api->self->storage == EVENT_STORAGE_FULL)
+        end_unsaved_requests(api);
     api_summaries_tick(api);
 }
 

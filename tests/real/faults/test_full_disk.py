@@ -94,6 +94,19 @@ class Disk(fleet_case.FleetCase):
         self.node.run("run", "job", "--wait")
         self.assertEqual(len(self.node.runs("job")), 1)
 
+    def test_pause_says_so_if_the_reserved_space_is_gone_too(self):
+        self.node.add("job", "--every", "30d", "--", "true")
+        self.fill()
+        self.noticed()
+        for _ in range(200):
+            self.fill()
+            answer = self.node.run("pause", "job", status=None)
+            if answer.returncode != fleet.DONE:
+                break
+        self.assertIn("is not saved yet", answer.stderr)
+        self.free_space()
+        self.node.run("resume", "job")
+
     def test_node_starts_on_full_disk_without_reserved_space(self):
         for name in ("one", "two"):
             self.node.add(name, "--every", "30d", "--", "true")
