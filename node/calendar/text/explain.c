@@ -385,7 +385,8 @@ const char *explain_day_fields_warning(const struct cron *cron)
         days->weekdays == ALL_WEEKDAYS)
         return NULL;
     return "both the day of month and the day of week must match, because one has a * (as in Vixie cron; "
-           "most cron libraries accept either). To run on either, replace the * with a range, as in 1-31/5";
+           "most cron libraries accept either). To run on either, replace the * with a range, as in 1-31/5 "
+           "or 0-6/2";
 }
 
 void explain_every(const struct every *every, char *out)

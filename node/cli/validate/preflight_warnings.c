@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/calendar/text/explain.h"
 #include "node/cli/output/password_hint.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -91,6 +92,20 @@ static void check_local(const struct check *check)
         print_warning(check, "there is no env file %s on %s", definition->env_file, check->node);
 }
 
+static void check_day_fields(const struct check *check)
+{
+    for (size_t i = 0; i < check->definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &check->definition->triggers[i];
+        struct cron cron;
+        struct trigger_error error;
+        if (trigger->kind != DEFINITION_CRON || !cron_parse(trigger->expression, "", &cron, &error))
+            continue;
+        const char *warning = explain_day_fields_warning(&cron);
+        if (warning)
+            print_warning(check, "%s", warning);
+    }
+}
+
 size_t warnings_check_local(struct warnings *warnings, struct session *session,
                             const struct definition *definition)
 {
@@ -100,6 +115,7 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
     char hint[PASSWORD_HINT_SIZE];
     if (password_hint_find(definition, hint))
         print_warning(&check, "%s", hint);
+    check_day_fields(&check);
     if (demand_nodes_load(&session->client, &warnings->nodes) != COMMAND_DONE)
         return 0;
     for (const struct control_member *member = nodes->members;

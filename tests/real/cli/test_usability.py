@@ -202,6 +202,11 @@ class Usability(fleet_case.FleetCase):
             noted("there is no user nobody2 on two", "--user", "nobody2", "--directory", "/")
             noted("the job's user may not run", "--user", "nobody", "--", os.path.join(two.directory, "runner", "guess"))
 
+    def test_add_warns_if_both_day_fields_must_match(self):
+        one = self.fleet.first_node("one")
+        self.assertIn("must match", one.run("add", "job", "--cron", "0 0 */5 * 1", *fleet.USER, "--", "true").stderr)
+        self.assertNotIn("must match", one.run("set", "job", "--cron", "0 0 1-31/5 * 1").stderr)
+
     def test_screens_fit_and_show_problems_first(self):
         one = self.fleet.first_node()
         two = self.fleet.join("a-second", one)
