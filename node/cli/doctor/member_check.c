@@ -113,7 +113,8 @@ static void add_half_open(struct doctor_context *doctor, const struct probe *pro
                    member->name, member->address);
     else
         report_add(&doctor->report, &finding,
-                   "%s is alive but not reachable over TCP (%s): unless it just went down, allow TCP to %s "
+                   "%s is alive but not reachable over TCP (%s): unless it just started or went down, allow "
+                   "TCP to %s "
                    "in every firewall on the path",
                    member->name, probe->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
                    member->address);

@@ -188,7 +188,7 @@ static char *explain(const struct doctor_context *doctor, const struct job_facts
                        : obstacle == SKIPPED && facts->is_each ? row->owner
                                                                : "";
     if (obstacle == ALL_OFF)
-        return print_new("all eligible nodes were offline until it was too late to catch up");
+        return print_new("its owner or all eligible nodes were offline until it was too late to catch up");
     if (reason_code(row->reason) == REASON_CLAIM_ABANDONED)
         return print_new("the agent on %s was down or suspended until it was too late",
                          reason_string(row->reason, "node").text);

@@ -234,7 +234,7 @@ class Jobs(Case):
         fleet.wait_until(lambda: time.time() > back, 30, "the jobs were due")
         one.start()
         self.wait_for(one, r"^caught was \S+ late .*: the agent of one was not running, and caught up",
-                      r"^missed did not run .*: all eligible nodes were offline")
+                      r"^missed did not run .*: its owner or all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
     @slow

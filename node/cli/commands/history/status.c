@@ -227,7 +227,7 @@ static void print_day(struct overview *overview)
     if (day.duplicate_count)
         buffer_add_format(&text, "; %llu ran twice", (unsigned long long)day.duplicate_count);
     if (day.pruned_count)
-        buffer_add_format(&text, "; older runs of %s are no longer kept",
+        buffer_add_format(&text, "; older runs of %s are not counted",
                           print_count(day.pruned_count, "job").text);
     if (!day.is_complete)
         buffer_add_format(&text, "; may be incomplete");
