@@ -422,6 +422,26 @@ static void node_due(struct gossip *gossip, struct members_node *node)
     assert(false);
 }
 
+// A hidden node cannot be contacted, so once it has lost every peer that accepts connections, it probes one
+// of those per interval. contact_dead() would spend most of its rare probes on other hidden nodes.
+static void contact_dialable(struct gossip *gossip)
+{
+    struct members_node *chosen = NULL;
+    if (!monitors_is_hidden(gossip_find(gossip, &gossip->members.self)))
+        return;
+    for (size_t i = 0, seen = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (node->is_outbound_only || node->is_worker || node->state == MEMBERS_LEFT)
+            continue;
+        if (members_is_live(node))
+            return;
+        if (!random_below(&gossip->random, ++seen))
+            chosen = node;
+    }
+    if (chosen)
+        detector_check(gossip, chosen, NULL);
+}
+
 // Occasionally probes a random dead member, so that each gets about one probe per interval of its profile
 // from the whole fleet.
 static void contact_dead(struct gossip *gossip)
@@ -568,6 +588,7 @@ void detector_tick(struct gossip *gossip)
             gossip->now_ms - MAX_OF(gossip->started_ms, gossip->resumed_ms) < GOSSIP_STARTING_MS;
         gossip->contact_ms = gossip->now_ms + (is_starting ? GOSSIP_RETRY_MS : gossip->interval_ms);
         contact_dead(gossip);
+        contact_dialable(gossip);
         contact_seed(gossip);
     }
     monitors_tick(gossip);

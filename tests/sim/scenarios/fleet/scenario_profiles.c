@@ -328,6 +328,22 @@ static void slow_node_gets_no_random_gossip_in_a_large_fleet(void **state)
     scenario_end(sim);
 }
 
+static void hidden_node_soon_finds_its_only_way_in_again(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct sim *sim = begin(seed, "mWWWWW");
+        sim_run(sim, MINUTES(5));
+        sim_net_isolate(sim, last_node(sim)->index);
+        sim_run(sim, MINUTES(4) + SECONDS(17 * seed));
+        sim_net_heal_all(sim);
+        sim_run(sim, 3 * profile_interval_ms(PROFILE_WAN));
+        assert_true(fleet_is_counted(&last_node(sim)->core->fleet, &sim->nodes[0]->identity->id));
+        scenario_wait(sim, scenario_all_connected, NULL, MINUTES(2));
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +359,7 @@ int main(void)
         cmocka_unit_test(wrong_clock_is_outvoted_by_slow_nodes),
         cmocka_unit_test(clocks_stay_measured_when_round_trips_vary),
         cmocka_unit_test(slow_node_gets_no_random_gossip_in_a_large_fleet),
+        cmocka_unit_test(hidden_node_soon_finds_its_only_way_in_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
