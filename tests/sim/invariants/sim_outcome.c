@@ -3,6 +3,7 @@
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/retired_schedules.h"
+#include "node/core/job/evidence.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -87,7 +88,38 @@ static bool is_forged(const struct sim *sim, const struct control_run *row)
     return false;
 }
 
-static bool mark(const struct sim *sim, struct sim_outcomes *outcomes, const struct control_run *row)
+// Returns whether the job's owner lacks the records of some node for the row's due time.
+static bool is_before_horizon(const struct sim *sim, const struct control_run *row)
+{
+    for (size_t i = 0; i < sim->node_count; i++) {
+        struct core *core = sim->nodes[i]->core;
+        const struct job *job = core ? jobs_find(&core->jobs, row->job) : NULL;
+        if (job && job->ownership.role == OWNER_STATE_OWNER)
+            return evidence_at(&core->jobs, job, row->due_ms) == EVIDENCE_AWAITED;
+    }
+    return false;
+}
+
+// Returns whether the row waits for a node that left the fleet while it was cut off. To `node` it is merely
+// offline, so what it claimed or may have run stays open for 24 hours (docs/fleets.md).
+static bool awaits_departed_node(const struct sim *sim, const struct sim_node *node,
+                                 const struct control_run *row)
+{
+    if (!node->core || row->status != LEDGER_OPEN)
+        return false;
+    const struct reason_text named = reason_string(row->reason, "node");
+    const char *name = reason_code(row->reason) == REASON_MAY_HAVE_RUN ? named.text : row->owner;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_node *awaited = sim->nodes[i];
+        if (awaited->has_left && strcmp(awaited->identity->name, name) == 0)
+            return fleet_state_of(&node->core->fleet, &awaited->identity->id) != FLEET_LEFT &&
+                   is_before_horizon(sim, row);
+    }
+    return false;
+}
+
+static bool mark(const struct sim *sim, const struct sim_node *node, struct sim_outcomes *outcomes,
+                 const struct control_run *row)
 {
     bool is_of_any = false;
     for (size_t version = 0; version < sim->jobs->version_count; version++) {
@@ -101,6 +133,7 @@ static bool mark(const struct sim *sim, struct sim_outcomes *outcomes, const str
                 continue;
             outcome->row_count++;
             outcome->is_forged |= row->status == LEDGER_OPEN && is_forged(sim, row);
+            outcome->is_unknowable |= awaits_departed_node(sim, node, row);
             outcome->status = MAX_OF(outcome->status, row->status);
         }
     }
@@ -227,7 +260,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     sim_log(sim, "  %s: %s %s .. %s (%llu) %s, attempt %u on %s: %s", node->identity->name, row->job, first,
             last, (unsigned long long)row->count, ledger_status_text(row->status), row->attempt, row->node,
             reason_text(row->reason).text);
-    if (!sim_rule(sim, SIM_RULE_INVENTED, mark(sim, outcomes, row) || predates_job(sim, row)))
+    if (!sim_rule(sim, SIM_RULE_INVENTED, mark(sim, node, outcomes, row) || predates_job(sim, row)))
         sim_fail(sim, "%s reports %llu due times of %s from %s to %s that are not in its schedule",
                  node->identity->name, (unsigned long long)row->count, row->job, first, last);
 }
@@ -323,7 +356,7 @@ static void check_outcomes(struct sim *sim, const struct sim_node *node, const c
         const struct sim_outcome *outcome = &outcomes->items[i];
         sim_time_text(outcome->due_ms, due);
         bool is_open = outcome->status == LEDGER_OPEN && !is_running(sim, name, outcome->due_ms) &&
-                       !has_waiting_task(sim, name, outcome);
+                       !has_waiting_task(sim, name, outcome) && !outcome->is_unknowable;
         bool is_judged = outcome->row_count && !is_open;
         if (is_per_node(sim, name) && outcome->due_ms <= sim->start_wall_ms + (int64_t)node->joined_ms &&
             node->joined_ms)
