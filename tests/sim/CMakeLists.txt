@@ -52,6 +52,10 @@ katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
 katydid_test(sim.seed_800469 NICE PROGRAM sim_seeds --seed 800469 --count 1)
 # After a fleet-wide power cut, one node is back within seconds and must not repeat the last run.
 katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
+# A NAT appears in front of a metered node, and a job is pinned to that node before its next probe.
+katydid_test(sim.seed_362 NICE PROGRAM sim_seeds --seed 362 --count 1)
+# A node runs a job during a partition and leaves the fleet before the partition heals.
+katydid_test(sim.seed_335 NICE PROGRAM sim_seeds --seed 335 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 # File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.

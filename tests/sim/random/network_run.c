@@ -215,6 +215,8 @@ static void start_fleet(struct network_run *run)
         sim_run(sim, 10 * SECOND_MS);
     network_choose_conditions(run);
     sim_connectivity_start(sim);
+    // Conditions that arise in a running fleet break its connections, like any later fault.
+    sim->check->connectivity.items[0].is_fault = sim->now_ms && run->world->faults;
     sim_run(sim, sim_between(sim, SIM_FAILOVER_RECOVERY_MS, IDLE_MIN_MS));
 }
 

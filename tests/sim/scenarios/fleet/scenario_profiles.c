@@ -220,6 +220,21 @@ static void own_jobs_are_punctual_also_after_a_boot(void **state)
     }
 }
 
+static void own_jobs_are_punctual_when_a_nat_appears(void **state)
+{
+    (void)state;
+    static const char *const FLEETS[] = {"llm", "mmm", "lwm"};
+    for (size_t i = 0; i < COUNT_OF(FLEETS); i++) {
+        struct sim *sim = begin(i + 1, FLEETS[i]);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "pinned", .every_ms = 10000, .node = "n3"});
+        sim_run(sim, SECONDS(13 + 20 * i));
+        sim_firewall_set(last_node(sim), SIM_FIREWALL_SYMMETRIC_NAT);
+        assert_punctual(last_node(sim), MINUTES(3), 18);
+        assert_true(scenario_all_connected(sim, NULL));
+        scenario_end(sim);
+    }
+}
+
 static void edits_and_manual_runs_reach_a_quiet_slow_node_at_once(void **state)
 {
     (void)state;
@@ -353,6 +368,7 @@ int main(void)
         cmocka_unit_test(failover_takes_the_time_of_the_failed_nodes_profile),
         cmocka_unit_test(slow_nodes_get_only_work_that_needs_them),
         cmocka_unit_test(own_jobs_are_punctual_also_after_a_boot),
+        cmocka_unit_test(own_jobs_are_punctual_when_a_nat_appears),
         cmocka_unit_test(edits_and_manual_runs_reach_a_quiet_slow_node_at_once),
         cmocka_unit_test(long_round_trips_raise_no_alarm),
         cmocka_unit_test(failure_is_noticed_although_the_monitors_restart),
