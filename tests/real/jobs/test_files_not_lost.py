@@ -22,6 +22,9 @@ class FilesNotLost(fleet_case.FleetCase):
     def add(self, *options, path=None, before=":", quiet="100ms", user="root"):
         self.one.run("add", "ingest", "--file", path or self.folder, "--quiet-for", quiet, "--node", "one", "--user", user,
                      *options, "--shell", f'{before}; echo "$KATYDID_FILE" >> {self.seen}')
+        self.wait_watched()
+
+    def wait_watched(self):
         fleet.wait_until(lambda: self.state() and self.state()[0][0] > 100, 20, "the path is watched")
 
     def state(self):
@@ -74,6 +77,7 @@ class FilesNotLost(fleet_case.FleetCase):
         os.mkdir(other, 0o755)
         missed = lambda: [row["reason_code"] for row in self.one.ended("ingest", "missed")]
         for count, edit in enumerate((("--file", other), ("--unset", "file", "--every", "30d")), 1):
+            self.wait_watched()  # a file from before the first scan is no change
             before = self.state()
             self.write("a" * 250)
             fleet.wait_until(lambda: self.state()[0][0] > before[0][0] + 250, 20, "the change is saved")

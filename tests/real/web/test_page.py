@@ -141,7 +141,7 @@ class OneFleet(Page):
         tab = self.tab
         tab.go("#/nodes")
         tab.wait("tr", r"^nas this node . ?alive peer \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free "
-                       r"direct [\d.]+ role=storage")
+                       r"direct lan [\d.]+ role=storage")
         self.assert_fits_a_phone()
         tab.go("#/nodes?search=sensor")
         tab.wait("td:first-child", r"\Api\nshed\Z")
