@@ -9,20 +9,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
     PARALLEL_MAX = 64,
-    TIMEOUT_S = 900, // a longer run is assumed to hang
+    CPU_LIMIT_S = 900, // a run that takes more CPU time is assumed to hang
 };
 
 struct child {
     uint64_t seed;
     pid_t pid; // 0 if this slot is free
     int pipe;  // read end, for the child's result
-    double since_s;
 };
 
 double monotonic_seconds(void)
@@ -34,6 +34,7 @@ double monotonic_seconds(void)
 
 static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
 {
+    setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_LIMIT_S, CPU_LIMIT_S + 1});
     struct sim_world_result result =
         batch->is_crossings ? crossing_run(seed) : sim_world_run(seed, batch->node_count);
     ssize_t written = write(out, &result, sizeof result);
@@ -49,7 +50,7 @@ static void start_child(const struct seed_batch *batch, struct child *child, uin
         perror("pipe");
         exit(2);
     }
-    *child = (struct child){.seed = seed, .pipe = ends[0], .since_s = monotonic_seconds()};
+    *child = (struct child){.seed = seed, .pipe = ends[0]};
     child->pid = fork();
     if (child->pid < 0) {
         perror("fork");
@@ -86,14 +87,14 @@ static struct sim_world_result reap_child(struct child *child)
     return result;
 }
 
-// Waits until a child has a result or has died, and returns it. Aborts children that exceed the timeout.
+// Waits until a child has a result or has died, and returns it.
 static struct child *wait_for_one(struct child *running, size_t parallel)
 {
     struct pollfd polls[PARALLEL_MAX];
     for (;;) {
         for (size_t i = 0; i < parallel; i++)
             polls[i] = (struct pollfd){.fd = running[i].pid ? running[i].pipe : -1, .events = POLLIN};
-        int ready = poll(polls, parallel, 1000);
+        int ready = poll(polls, parallel, -1);
         if (ready < 0 && errno != EINTR) {
             perror("poll");
             exit(2);
@@ -101,9 +102,6 @@ static struct child *wait_for_one(struct child *running, size_t parallel)
         for (size_t i = 0; ready > 0 && i < parallel; i++)
             if (polls[i].revents)
                 return &running[i];
-        for (size_t i = 0; i < parallel; i++)
-            if (running[i].pid && monotonic_seconds() - running[i].since_s > (double)TIMEOUT_S)
-                kill(running[i].pid, SIGABRT);
     }
 }
 
