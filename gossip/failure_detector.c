@@ -70,7 +70,9 @@ static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct membe
     const size_t needed = node->profile != PROFILE_LAN && node->monitors.count
                               ? MIN_OF(gossip->needed, node->monitors.count)
                               : gossip->needed;
-    uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), needed);
+    // For a local suspicion, each failed probe takes the place of an accuser.
+    const size_t accusers = node->accusation_count ? node->accusation_count : MAX_OF(node->unanswered, 1U);
+    uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, accusers, needed);
     return MAX_OF(node->state_ms, node->evidence_ms) + MAX_OF(timeout_ms, stream_patience_ms(gossip, node));
 }
 
@@ -309,10 +311,24 @@ static void check_all(struct gossip *gossip)
 // failed too.
 static bool may_accuse(const struct gossip *gossip, const struct members_node *node)
 {
-    enum { LARGE_COUNT = 64 };
     return node->answered ||
-           (gossip->members.count > LARGE_COUNT && node->confirmed && !bootstrap_is_startup(gossip) &&
-            (node->unanswered || node->state == MEMBERS_SUSPECT));
+           (gossip->members.count > DETECTOR_LARGE_COUNT && node->confirmed &&
+            !bootstrap_is_startup(gossip) && (node->unanswered || node->state == MEMBERS_SUSPECT));
+}
+
+// Returns true if a suspicion of the member must not be signed, because this node is probably the one that is
+// cut off. Workers and slow members are always reported, since few other nodes could do it.
+static bool is_local_suspicion(const struct gossip *gossip, const struct members_node *node)
+{
+    return gossip->now_ms < gossip->cut_off_until_ms && !node->accusation_count && !node->is_worker &&
+           node->profile == PROFILE_LAN;
+}
+
+static void suspect_locally(struct gossip *gossip, struct members_node *node)
+{
+    node->unanswered++;
+    members_move(&gossip->members, node, MEMBERS_SUSPECT, gossip->now_ms);
+    detector_reset_timer(gossip, node);
 }
 
 void detector_failed(struct gossip *gossip, struct probe_action *action)
@@ -321,16 +337,21 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
     if (action->probe != PROBE_CONTACT && ++gossip->failures == DETECTOR_ISOLATED_COUNT)
         // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
         check_all(gossip);
+    if (gossip->failures >= DETECTOR_CUT_OFF_COUNT && gossip->members.count > DETECTOR_LARGE_COUNT)
+        gossip->cut_off_until_ms = gossip->now_ms + DETECTOR_CHECK_SPREAD_MS_MAX;
     if (node && members_is_live(node)) {
         // Most nodes never probe a slow member, so marking it dead only here would leave it alive for them.
         const bool must_report = node->profile != PROFILE_LAN && node->confirmed && node->unanswered;
         probe_hurry(&gossip->probe, gossip->now_ms);
         if (!may_accuse(gossip, node) && !must_report)
             count_no_reply(gossip, node);
-        else if (node->evidence_ms <= action->sent_ms)
-            accuse(gossip, node, action);
-        else // other traffic arrived meanwhile, but the member may have died just after sending it
+        else if (node->evidence_ms > action->sent_ms)
+            // Other traffic arrived meanwhile, but the member may have died just after sending it.
             detector_check(gossip, node, NULL);
+        else if (is_local_suspicion(gossip, node))
+            suspect_locally(gossip, node);
+        else
+            accuse(gossip, node, action);
     }
     for (size_t i = 0; i < action->suspicion_count; i++)
         buffer_deinit(&action->suspicions[i].record);
@@ -390,7 +411,11 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
     // A slow node gets few copies of a rumor, and may have lost those of the refutation.
     const bool may_miss = gossip->members.monitors.profile != PROFILE_LAN &&
                           end_ms - gossip->now_ms <= probe_limit_ms(&gossip->probe, node);
-    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss)
+    // Only a probe can end a local suspicion. Nodes that are cut off are too few to confirm a signed one by
+    // chance.
+    const bool lacks_accusers =
+        node->accusation_count < (gossip->now_ms < gossip->cut_off_until_ms ? gossip->needed : 1);
+    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss || lacks_accusers)
         detector_check(gossip, node, NULL);
     set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + probe_limit_ms(&gossip->probe, node)));
 }

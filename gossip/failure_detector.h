@@ -7,6 +7,10 @@
 // Any ack or stream data from a suspect restarts its timer. Where a refutation may be slow to arrive, because
 // it needs a stream or a relay, each node probes the suspect itself once per interval.
 // After this process was suspended, every member counts as never having answered.
+//
+// A node that is cut off from a large fleet suspects members locally: it signs nothing, keeps probing them,
+// and accepts an ack in place of a refutation. Signed suspicions would spread when the partition ends, and
+// every node would have to verify a refutation from every other.
 #ifndef GOSSIP_FAILURE_DETECTOR_H
 #define GOSSIP_FAILURE_DETECTOR_H
 
@@ -19,6 +23,8 @@ enum {
     DETECTOR_SILENCES_MAX = 3, // failed probes before a member that never answered is marked dead
     // After this many failed probes in a row, this node assumes that it may be cut off
     DETECTOR_ISOLATED_COUNT = 3,
+    DETECTOR_CUT_OFF_COUNT = 8, // after this many, a node of a large fleet suspects members only locally
+    DETECTOR_LARGE_COUNT = 64,  // a fleet with more members is large
     // When all members must be probed, the probes are spread over this much time per member.
     DETECTOR_CHECK_SPREAD_MS = 20,
     DETECTOR_CHECK_SPREAD_MS_MAX = 10000,

@@ -176,7 +176,9 @@ void members_confirm(struct members *members, struct members_node *node, uint64_
         node->confirmed_ms = now_ms;
     node->confirmed = true;
     node->answered = node->answered || direct;
-    if (node->state == MEMBERS_DEAD && !node->accusation_count)
+    const bool is_back =
+        node->state == MEMBERS_DEAD || (node->state == MEMBERS_SUSPECT && at_ms > node->state_ms);
+    if (is_back && !node->accusation_count)
         members_move(members, node, MEMBERS_ALIVE, now_ms);
     else if (!was_confirmed)
         members_touch(members, node);

@@ -14,6 +14,7 @@
 //     '------- newer alive claim, or an ack if it was never suspected ---------------------'
 //   any ---- signed leave ----> LEFT ---- newer alive claim ----> ALIVE
 //
+// A local suspicion (gossip/failure_detector.h) makes a member suspect too, but an ack undoes it at any time.
 // Dead and left members are kept for 35 days, so that old claims cannot revive them and long partitions can
 // heal.
 // Source: Das et al., SWIM (DSN 2002). Unlike in SWIM, deaths are not announced: each node infers them from

@@ -69,6 +69,8 @@ struct gossip {
     uint64_t seen_changes;    // members.change_count when `needed` and `unconfirmed_count` were computed
     uint64_t recount_ms;      // they are not computed again before this time
 
+    uint64_t cut_off_until_ms; // until then, new suspicions stay local (gossip/failure_detector.h)
+
     bool is_outdated;   // our alive record is out of date
     bool is_inexact;    // our alive record is out of date in a low-priority field
     bool is_signing;    // an alive record is being signed

@@ -323,6 +323,27 @@ static void cut_off(struct support_fleet *fleet, size_t i, bool is_cut)
         fleet->is_cut[i][j] = fleet->is_cut[j][i] = is_cut;
 }
 
+static void cut_off_node_makes_few_members_refute(void **state)
+{
+    (void)state;
+    static const uint64_t cuts_ms[] = {6000, 30000}; // the members are suspect, or already dead
+    for (size_t k = 0; k < COUNT_OF(cuts_ms); k++) {
+        struct support_fleet *fleet = formed(70, 17);
+        size_t refuted_count = 0;
+        support_fleet_run(fleet, 60000);
+        cut_off(fleet, 0, true);
+        support_fleet_run(fleet, cuts_ms[k]);
+        assert_int_equal(gossip_is_alone(fleet->nodes[0].gossip), k == 1);
+        cut_off(fleet, 0, false);
+        support_fleet_run(fleet, 10000);
+        assert_true(support_converged(fleet, 0));
+        for (size_t i = 1; i < fleet->count; i++)
+            refuted_count += support_fleet_view(fleet, i, i)->incarnation > 1;
+        assert_in_range(refuted_count, 0, 8);
+        support_fleet_free(fleet);
+    }
+}
+
 static void stale_suspicion_is_answered_with_the_refutation(void **state)
 {
     (void)state;
@@ -621,6 +642,7 @@ int main(void)
         cmocka_unit_test(short_suspension_causes_no_death),
         cmocka_unit_test(partition_is_detected_and_heals),
         cmocka_unit_test(partition_heals_by_refutation_alone),
+        cmocka_unit_test(cut_off_node_makes_few_members_refute),
         cmocka_unit_test(stale_suspicion_is_answered_with_the_refutation),
         cmocka_unit_test(restart_is_seen_quickly_despite_pending_probes),
         cmocka_unit_test(sole_survivor_detects_all_deaths),
