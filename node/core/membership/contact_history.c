@@ -130,6 +130,19 @@ void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
         fleet->contacts.reunion_ms = (int64_t)fleet->self->now_ms;
 }
 
+// Refutations are the first sign that a partition has ended: the other side sends no rumor to a node before
+// the node has refuted its death. They are common otherwise, so those of online peers count only if many are
+// missing.
+void contact_history_on_refutation(struct fleet *fleet, const struct node_id *id)
+{
+    const size_t *in_state = gossip_members(fleet->gossip)->in_state;
+    const bool lacks_quarter =
+        3 * (in_state[MEMBERS_SUSPECT] + in_state[MEMBERS_DEAD]) >= in_state[MEMBERS_ALIVE];
+    if (!fleet_is_worker(fleet, id) &&
+        (node_id_equal(id, &fleet->self->id) || !fleet_is_counted(fleet, id) || lacks_quarter))
+        fleet->contacts.reunion_ms = (int64_t)fleet->self->now_ms;
+}
+
 // Returns when contact counts as lost with a peer that has not been heard from since this node's start.
 static int64_t assumed_loss_ms(const struct fleet *fleet)
 {

@@ -73,6 +73,8 @@ void contact_history_on_message(struct fleet *fleet, const struct node_id *id);
 void contact_history_on_silence(struct fleet *fleet, const struct node_id *id);
 // Notes that a peer has delivered a new event or run request that was issued at Unix time `issued_ms`.
 void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms);
+// Notes that node `id` has renewed its alive record without a restart, or that this node is about to.
+void contact_history_on_refutation(struct fleet *fleet, const struct node_id *id);
 // Call once per second. `is_catching_up` is true while peers are sending records that this node had missed.
 void contact_history_tick(struct fleet *fleet, bool is_catching_up);
 void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);

@@ -131,18 +131,31 @@ void fleet_renew(struct fleet *fleet)
 
 // --- records from other nodes ---
 
+static void add_alive(struct fleet *fleet, const struct gossip_record *record,
+                      const struct member_alive *alive)
+{
+    const struct members_node *member = gossip_find(fleet->gossip, &record->signer);
+    const bool is_same_process = member && member->contact_ms && member->generation == alive->generation;
+    if (gossip_add_alive(fleet->gossip, record, alive) == 0 && is_same_process)
+        contact_history_on_refutation(fleet, &record->signer);
+}
+
 // A worker's suspicion of another node decides nothing. If that node is a worker too, this node probes it,
 // because a few peers would otherwise take long to notice the failure of one among many workers.
 static void add_suspicion(struct fleet *fleet, const struct gossip_record *record,
                           const struct member_suspicion *suspicion)
 {
     const struct node_id *self = &fleet->self->id;
-    if (worker_rule_from(fleet, &record->signer, WORKER_SIGNED_RECORD, ENVELOPE_SUSPICION) ==
-            WORKER_ALLOWED ||
-        node_id_equal(&record->signer, self) || node_id_equal(&suspicion->target, self))
+    const bool is_allowed =
+        worker_rule_from(fleet, &record->signer, WORKER_SIGNED_RECORD, ENVELOPE_SUSPICION) == WORKER_ALLOWED;
+    if (node_id_equal(&suspicion->target, self)) {
+        if (gossip_add_suspicion(fleet->gossip, record, suspicion) == 0 && is_allowed)
+            contact_history_on_refutation(fleet, self);
+    } else if (is_allowed || node_id_equal(&record->signer, self)) {
         (void)gossip_add_suspicion(fleet->gossip, record, suspicion);
-    else if (fleet_is_worker(fleet, &suspicion->target) && !fleet_is_worker(fleet, self))
+    } else if (fleet_is_worker(fleet, &suspicion->target) && !fleet_is_worker(fleet, self)) {
         gossip_check(fleet->gossip, &suspicion->target);
+    }
 }
 
 static void add_member(struct fleet *fleet, const struct envelope *envelope,
@@ -153,7 +166,7 @@ static void add_member(struct fleet *fleet, const struct envelope *envelope,
     struct member_leave leave;
     struct member_suspicion suspicion;
     if (envelope->kind == ENVELOPE_ALIVE && !member_alive_decode(envelope->body, &arena, &alive))
-        (void)gossip_add_alive(fleet->gossip, record, &alive);
+        add_alive(fleet, record, &alive);
     else if (envelope->kind == ENVELOPE_LEAVE && !member_leave_decode(envelope->body, &arena, &leave))
         (void)gossip_add_leave(fleet->gossip, record, &leave);
     else if (envelope->kind == ENVELOPE_SUSPICION &&

@@ -395,11 +395,39 @@ static void dead_relayed_connection_is_closed(void **state)
     scenario_end(sim);
 }
 
+// The request is still being gossiped when the partition ends, so it reaches the other owner before any
+// record.
+static void manual_run_just_before_healing_is_not_repeated(void **state)
+{
+    (void)state;
+    enum { COUNT = 8, FEW = 3 };
+    for (uint64_t seed = 1; seed <= 24; seed++) {
+        struct sim *sim = scenario_begin(seed, COUNT, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "manual",
+                                                         .at_ms = scenario_time("2026-09-29 10:00:00"),
+                                                         .work = {"for=10"}});
+        sim_run(sim, SECONDS(40));
+        const size_t owner = scenario_owner(sim, "manual")->index;
+        for (size_t i = 0; i < FEW; i++)
+            for (size_t k = FEW; k < COUNT; k++)
+                sim_net_cut_wire(sim, (owner + i) % COUNT, (owner + k) % COUNT);
+        sim_run(sim, SECONDS(20));
+        scenario_run_now(sim->nodes[(owner + seed % 2 * FEW) % COUNT], "manual"); // on either side
+        sim_run(sim, 100);
+        assert_int_equal(scenario_starts(sim, "manual"), 1);
+        sim_net_heal_all(sim);
+        sim_run(sim, SECONDS(15));
+        assert_int_equal(scenario_starts(sim, "manual"), 1);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(node_without_replies_reports_isolation),
         cmocka_unit_test(both_sides_of_partition_keep_running),
+        cmocka_unit_test(manual_run_just_before_healing_is_not_repeated),
         cmocka_unit_test(one_way_partition_heals),
         cmocka_unit_test(one_broken_link_causes_no_duplicates),
         cmocka_unit_test(two_nodes_stay_alive_with_udp_blocked),

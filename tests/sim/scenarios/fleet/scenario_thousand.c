@@ -275,14 +275,17 @@ static void extra_runs_in_a_partition_are_neither_lost_nor_repeated(void **state
     AWAIT(sim, scenario_owner_count(sim, "single") == 2, 60);
     scenario_run_now(other, "single");
     AWAIT(sim, sim->check->start_count - first == node_count - FEW + 1, 30);
-    run_for(sim,
-            CONTACT_LATE_MS); // an owner that was cut off takes a younger request for new, and runs it too
+    const uint64_t signature_count = sim->signature_count;
     sim_net_heal_all(sim);
     AWAIT(sim, scenario_all_connected(sim, NULL), 90);
     AWAIT(sim, stored_count(sim, "each") == node_count, 60);
     AWAIT(sim, scenario_owner(sim, "single"), 60);
     assert_once_on_each(sim, "each", first);
+    run_for(sim, SECONDS(5)); // a request that was held back would start now
+    const uint64_t per_node = (sim->signature_count - signature_count) / node_count;
+    print_message("%llu signature checks per node\n", (unsigned long long)per_node);
     assert_int_equal(scenario_starts(sim, "single"), 1);
+    assert_in_range(per_node, 1, 30 * FEW); // whatever the size of the fleet
 }
 
 int main(int argc, char **argv)
