@@ -262,7 +262,7 @@ static void counts_equal_the_listed_runs(void **state)
          .retry_times = 2,
          .retry_delay_ms = 500,
          .work = {"exit=1"}},
-        {.name = "shards", .every_ms = SECONDS(30), .parts = {SPREAD_SHARDS, 3}},
+        {.name = "shards", .every_ms = SECONDS(30), .parts = {.kind = SPREAD_SHARDS, .count = 3}},
         {.name = "each",
          .every_ms = SECONDS(2),
          .spread = DEFINITION_SPREAD_ALL,
