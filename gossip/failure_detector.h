@@ -23,7 +23,7 @@ enum {
     DETECTOR_SILENCES_MAX = 3, // failed probes before a member that never answered is marked dead
     // After this many failed probes in a row, this node assumes that it may be cut off
     DETECTOR_ISOLATED_COUNT = 3,
-    DETECTOR_CUT_OFF_COUNT = 8, // after this many, a node of a large fleet suspects members only locally
+    DETECTOR_CUT_OFF_COUNT = 6, // after this many, a node of a large fleet suspects members only locally
     DETECTOR_LARGE_COUNT = 64,  // a fleet with more members is large
     // When all members must be probed, the probes are spread over this much time per member.
     DETECTOR_CHECK_SPREAD_MS = 20,
