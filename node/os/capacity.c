@@ -37,10 +37,20 @@ void capacity_fill(struct resources_item *items, size_t *count)
             items[(*count)++] = found[i];
 }
 
+static uint64_t meminfo_bytes(const char *meminfo, const char *key, uint64_t default_bytes)
+{
+    const char *line = strstr(meminfo, key);
+    return line ? strtoull(line + strlen(key), NULL, 10) * 1024 : default_bytes;
+}
+
 uint64_t capacity_available_memory_bytes(void)
 {
-    static const char KEY[] = "MemAvailable:";
-    char text[256];
-    const char *line = strstr(file_read_text(AT_FDCWD, "/proc/meminfo", 0, text, sizeof text), KEY);
-    return line ? strtoull(line + strlen(KEY), NULL, 10) * 1024 : UINT64_MAX;
+    // The kernel counts its reclaimable slabs as available, but on a small device most of them are in use.
+    const uint64_t pinned_max_bytes = UINT64_C(16) << 20;
+    char text[2048];
+    file_read_text(AT_FDCWD, "/proc/meminfo", 0, text, sizeof text);
+    const uint64_t available = meminfo_bytes(text, "MemAvailable:", UINT64_MAX);
+    const uint64_t slab = meminfo_bytes(text, "SReclaimable:", 0);
+    const uint64_t pinned = MIN_OF(slab / 4 * 3, pinned_max_bytes);
+    return available - MIN_OF(available, pinned);
 }

@@ -12,7 +12,7 @@ enum { CAPACITY_SLOTS_PER_CORE = 4 };
 void capacity_fill(struct resources_item *items, size_t *count);
 
 // Returns the bytes of memory that programs can use without swapping (MemAvailable in proc_meminfo(5)), or
-// UINT64_MAX if that is unknown.
+// a huge number if that is unknown.
 uint64_t capacity_available_memory_bytes(void);
 
 #endif

@@ -15,8 +15,7 @@
 #include "node/os/clock.h"
 #include "proto/base/bytes.h"
 
-// Argon2id costs. They are the same everywhere, so that a router with 16 MB free can open what a server
-// sealed. Many passes make up for the small memory (RFC 9106, section 4).
+// Argon2id costs, low enough for a router. Many passes make up for the small memory (RFC 9106, section 4).
 enum {
     OPERATIONS = 16,
     MEMORY_KIB = 8 * 1024,
@@ -131,9 +130,13 @@ int passphrase_seal(const char *passphrase, const uint8_t seed[32],
     uint8_t random[16 + 24], key[32];
     CLEANUP(buffer_deinit) struct buffer sealed = {0};
     clock_entropy(random, sizeof random);
-    RETURN_IF_ERROR(derive(passphrase, random, OPERATIONS, MEMORY_KIB, key));
-    buffer_add_u32(&sealed, OPERATIONS);
-    buffer_add_u32(&sealed, MEMORY_KIB);
+    // Half the memory with four times the passes costs an attacker the same product of memory and time.
+    const bool is_short = capacity_available_memory_bytes() / 1024 < MEMORY_KIB + 2 * SPARE_KIB;
+    const uint32_t operations = is_short ? 4 * OPERATIONS : OPERATIONS;
+    const uint32_t memory_kib = is_short ? MEMORY_KIB / 2 : MEMORY_KIB;
+    RETURN_IF_ERROR(derive(passphrase, random, operations, memory_kib, key));
+    buffer_add_u32(&sealed, operations);
+    buffer_add_u32(&sealed, memory_kib);
     buffer_add(&sealed, random, sizeof random);
     memcpy(ret_sealed, sealed.data, sealed.size);
     crypto_aead_xchacha20poly1305_ietf_encrypt(ret_sealed + sealed.size, NULL, seed, 32, ret_sealed,

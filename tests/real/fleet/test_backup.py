@@ -43,11 +43,13 @@ class Backup(fleet_case.FleetCase):
         self.nas.prefix = self.new.prefix = ["unshare", "-m", "sh", "-c", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
         self.nas.run("backup", self.file)
         before = read(self.file)
-        write(meminfo, b"MemAvailable: 6000 kB\n")
+        write(meminfo, b"MemAvailable: 10000 kB\nSReclaimable: 9000 kB\n")
         self.assertIn("not enough memory", self.nas.run("backup", self.file, status=fleet.FAILED).stderr)
         self.assertEqual(read(self.file), before)
         self.lose(self.nas)
         self.assertIn("not enough memory", self.new.run("init", "--from", self.file, status=fleet.FAILED).stderr)
+        write(meminfo, b"MemAvailable: 10000 kB\n")
+        self.new.run("init", "--from", self.file, "--name", "nas")
 
     def test_restore_recovers_pauses_labels_and_operators(self):
         pi = self.fleet.join("pi", self.nas, "--label", "site=shed")
