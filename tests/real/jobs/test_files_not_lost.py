@@ -1,4 +1,5 @@
 # test_files_not_lost.py - file triggers lose no change to a stop, crash, edit, pause, full queue or large folder.
+import contextlib
 import glob
 import os
 import pathlib
@@ -28,9 +29,12 @@ class FilesNotLost(fleet_case.FleetCase):
         fleet.wait_until(lambda: self.state() and self.state()[0][0] > 100, 20, "the path is watched")
 
     def state(self):
-        """Returns the size and modification time of each trigger's state on disk."""
-        found = [os.stat(path) for path in glob.glob(os.path.join(self.one.directory, "runner", "watch-*"))]
-        return [(status.st_size, status.st_mtime_ns) for status in found]
+        """Returns the size, without preallocated zeroes, and the modification time of each trigger's state on disk."""
+        found = []
+        for path in glob.glob(os.path.join(self.one.directory, "runner", "watch-*")):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                found.append((len(file.read().rstrip(b"\0")), os.fstat(file.fileno()).st_mtime_ns))
+        return found
 
     def write(self, name):
         pathlib.Path(self.folder, name).write_text("x", encoding="utf-8")
