@@ -35,7 +35,7 @@ void clock_offset_add(struct clock_offset *offset, const struct clock_offset_sam
         uint64_t unsure_ms = clock_offset_uncertainty_ms(offset, fresh.at_ms);
         bool agree = distance(fresh.offset_ms, offset->offset_ms) <= unsure_ms + fresh.uncertainty_ms;
         if (agree && fresh.uncertainty_ms > unsure_ms) {
-            // Keep the better sample and its error bound, but date it anew: it has just been confirmed.
+            // Keep the better sample and its error bound, but advance its time: it was just confirmed.
             offset->at_ms += (unsure_ms - offset->uncertainty_ms) * DRIFT_ONE_IN;
             offset->uncertainty_ms = unsure_ms;
             return;

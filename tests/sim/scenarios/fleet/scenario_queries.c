@@ -170,7 +170,7 @@ static void history_is_found_after_the_job_was_added_again_elsewhere(void **stat
     struct sim_node *asker = outsider(sim, "main/backup", 0);
     const struct sim_node *pinned = outsider(sim, "main/backup", 6);
     sim_run(sim, MINUTES(1));
-    scenario_delete(asker, "backup"); // a new incarnation is ranked anew
+    scenario_delete(asker, "backup"); // a new incarnation is ranked again
     scenario_define(
         asker, &(struct sim_job){.name = "backup", .every_ms = HOURS(1), .node = pinned->identity->name});
     assert_int_equal(ask(asker, CONTROL_RUNS, "main/backup").asked, NODE_COUNT - 1);
