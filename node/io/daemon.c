@@ -170,6 +170,7 @@ static void handle_event(struct feed *feed, struct event *event)
     core_step(daemon->core, event);
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
+    runner_peer_on_progress(&daemon->runner, event->now_ms);
     sample_cpu_time(daemon);
 }
 
@@ -279,7 +280,9 @@ static void beat(uv_timer_t *timer)
         daemon->clock_checked_ms = now_ms;
         report_clock(daemon);
     }
-    uv_timer_start(timer, beat, runner_peer_beat(&daemon->runner, core_is_idle(daemon->core)), 0);
+    const uint64_t delay_ms = runner_peer_beat(&daemon->runner, core_is_idle(daemon->core));
+    daemon->runner.beat_due_ms = now_ms + delay_ms;
+    uv_timer_start(timer, beat, delay_ms, 0);
     tcp_tick(&daemon->tcp, now_ms);
     memory_tick(now_ms);
 }

@@ -115,6 +115,14 @@ uint64_t runner_peer_beat(struct runner_peer *peer, bool is_idle)
     return peer->is_idle ? FRAME_IDLE_BEAT_MS : RUNNER_PEER_BEAT_MS;
 }
 
+void runner_peer_on_progress(struct runner_peer *peer, uint64_t now_ms)
+{
+    if (!peer->beat_due_ms || now_ms < peer->beat_due_ms + RUNNER_PEER_BEAT_MS)
+        return;
+    peer->beat_due_ms = now_ms;
+    runner_peer_send(peer, &(struct frame){.kind = FRAME_HEARTBEAT, .is_idle = peer->is_idle});
+}
+
 void runner_peer_close(struct runner_peer *peer)
 {
     if (!peer->is_open)

@@ -33,6 +33,7 @@ struct runner_peer {
     bool is_idle;      // the last heartbeat announced that the next one may be late
     const char *error; // send error, reported at the next heartbeat; NULL if none
     unsigned silent_beats;
+    uint64_t beat_due_ms; // monotonic time of the next runner_peer_beat(), set by its caller
 };
 
 // Takes ownership of the descriptor. Frames are not read until runner_peer_start.
@@ -42,6 +43,9 @@ void runner_peer_start(struct runner_peer *peer);
 void runner_peer_send(struct runner_peer *peer, const struct frame *frame);
 // Sends a heartbeat and returns the time in ms until the next call. `is_idle` allows a long interval.
 uint64_t runner_peer_beat(struct runner_peer *peer, bool is_idle);
+// Sends a heartbeat if the regular one is overdue. Call after each event: on an overloaded machine one
+// iteration of the event loop can take longer than the runner's watchdog allows.
+void runner_peer_on_progress(struct runner_peer *peer, uint64_t now_ms);
 // Stops sending and receiving. The socket stays open, because closing it would make the runner kill this
 // process before it has shut down.
 void runner_peer_close(struct runner_peer *peer);

@@ -186,10 +186,21 @@ static void timeout_does_not_run_before_start(void **state)
     assert_null(lost);
 }
 
+static void long_loop_iteration_still_sends_heartbeats(void **state)
+{
+    (void)state;
+    peer.beat_due_ms = 1;
+    for (uint64_t now_ms = 1; now_ms <= 1 + 10 * RUNNER_PEER_BEAT_MS; now_ms++)
+        runner_peer_on_progress(&peer, now_ms);
+    assert_int_equal(count_received(FRAME_HEARTBEAT), 10);
+    assert_null(peer.error);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(long_loop_iteration_still_sends_heartbeats, set_up, tear_down),
         TEST(frames_wait_until_the_core_is_ready),
         TEST(our_frames_reach_the_runner),
         TEST(frames_are_queued_when_the_socket_is_full),
