@@ -183,7 +183,7 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
     if (silent_node)
         answer_unreachable(answer, silent_node);
     if (answer->waiting == 1)
-        targets_ask_former_replicas(api->ingest, answer);
+        targets_widen(api->ingest, answer);
     if (--answer->waiting == 0)
         finish_query(api, answer);
 }

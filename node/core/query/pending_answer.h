@@ -111,7 +111,9 @@ struct answer_targets {    // the nodes to which the current query has gone (que
     uint8_t type;          // its enum message_type
     struct node_id *nodes; // owned, sorted
     size_t count, capacity;
-    bool may_grow; // referrals are followed
+    bool may_grow;         // referrals are followed
+    bool wants_all;        // a replica has referred to all nodes
+    size_t informed_count; // replicas that have not
 };
 
 struct answer_counter { // progress of counting the runs of some jobs (api/run_counter.h)

@@ -147,26 +147,35 @@ void targets_follow(struct ingest *ingest, struct answer *answer, const struct m
             answer_unreachable(answer, fleet_node_name(ingest->fleet, &reply->referrals[i]));
     for (size_t i = 0; i < reply->offline_count; i++) // this node may reach what the replica cannot
         (void)ask(ingest, answer, &reply->offline[i]);
-    for (const struct directory_node *node = NULL;
-         reply->refers_to_all && (node = directory_next(&ingest->self->directory, node));)
-        (void)ask(ingest, answer, &node->id);
-    answer->targets.may_grow = !reply->refers_to_all;
+    answer->targets.wants_all |= reply->refers_to_all;
+    answer->targets.informed_count += reply->done && !reply->refers_to_all;
 }
 
-void targets_ask_former_replicas(struct ingest *ingest, struct answer *answer)
+// Returns true if the result reaches back to history that was not copied to the present replicas.
+static bool needs_former_replicas(const struct answer *answer)
 {
     const int64_t end_ms = answer->history_end.deleted_ms;
     struct message_query query;
     size_t newer = 0;
-    if (!answer->targets.may_grow || answer->counter || answer->history_end.limit != HISTORY_NOT_COPIED ||
+    if (answer->counter || answer->history_end.limit != HISTORY_NOT_COPIED ||
         message_query_decode((enum message_type)answer->targets.type, buffer_view(&answer->targets.request),
                              &query))
-        return;
+        return false;
     for (size_t i = 0; i < answer->history.count; i++)
         newer += history_time_ms(&answer->history.items[i]) > end_ms;
-    if (answer->page ? history_page_cutoff_ms(answer->page) < end_ms
-                     : query.since_ms <= end_ms && newer < query.limit)
-        targets_follow(ingest, answer, &(struct message_reply){.refers_to_all = true});
+    return answer->page ? history_page_cutoff_ms(answer->page) < end_ms
+                        : query.since_ms <= end_ms && newer < query.limit;
+}
+
+void targets_widen(struct ingest *ingest, struct answer *answer)
+{
+    struct answer_targets *targets = &answer->targets;
+    const bool is_doubtful = targets->wants_all && targets->informed_count <= OWNER_REPLICA_COUNT / 2;
+    if (!targets->may_grow || !(is_doubtful || needs_former_replicas(answer)))
+        return;
+    targets->may_grow = false;
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+        (void)ask(ingest, answer, &node->id);
 }
 
 static bool is_metered(const struct ingest *ingest, const struct node_id *id)
@@ -224,6 +233,7 @@ static void ask_about_job(struct ingest *ingest, struct answer *answer, const st
     if (is_replica)
         targets_refer(ingest, job->name, !answer->counter && answer->targets.type != MESSAGE_QUERY_CAUSE,
                       referrals, &own);
+    own.done = is_replica;
     answer->targets.may_grow = true;
     targets_follow(ingest, answer, &own);
 }
@@ -306,6 +316,8 @@ void targets_query(struct ingest *ingest, struct answer *answer, const struct me
     const bool is_about_nodes = answer->kind == CONTROL_QUEUE || answer->kind == CONTROL_EVENT_LOG;
     const struct job *job = message->job[0] && !is_about_nodes ? jobs_find(ingest->jobs, message->job) : NULL;
     answer->targets.type = (uint8_t)message->type;
+    answer->targets.wants_all = false;
+    answer->targets.informed_count = 0;
     buffer_clear(&answer->targets.request);
     message_query_encode(message, &answer->targets.request);
     report_offline(ingest, answer, only, only_count);

@@ -8,8 +8,9 @@
 //  - a drained node for which the replica may be standing in without the older history;
 //  - the owner, and the executors of unfinished attempts, which alone know whether those have started.
 //
-// A node that has too many referrals, or does not consider itself a replica, refers to all nodes. The
-// referrals of all replicas are followed, so one replica cannot hide a node.
+// A node that has too many referrals, or does not consider itself a replica, refers to all nodes. That is
+// ignored if both other replicas need no such help. All other referrals are followed, so one replica cannot
+// hide a node.
 //
 // Any other query goes to all nodes, and so does every query in a fleet of at most TARGETS_SMALL_FLEET_COUNT,
 // where that is cheaper than a second round trip. In both cases a metered node is spared unless it may know
@@ -33,9 +34,9 @@ void targets_query(struct ingest *ingest, struct answer *answer, const struct me
 // Sends the request's current query to the nodes that a replica's reply refers to, unless they have it
 // already.
 void targets_follow(struct ingest *ingest, struct answer *answer, const struct message_reply *reply);
-// Sends the query to all nodes if its result reaches back to history that was not copied to the present
-// replicas. Call when the last reply has arrived.
-void targets_ask_former_replicas(struct ingest *ingest, struct answer *answer);
+// Sends the query to all nodes if the replicas refer to all, or if its result reaches back to history that
+// was not copied to them. Call when the last reply has arrived.
+void targets_widen(struct ingest *ingest, struct answer *answer);
 // Sets the referrals of a reply about the job `name`, which then point to `storage`.
 void targets_refer(const struct ingest *ingest, const char *name, bool wants_executors,
                    struct node_id storage[MESSAGE_REFERRAL_MAX], struct message_reply *reply);

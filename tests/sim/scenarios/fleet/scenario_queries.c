@@ -398,9 +398,28 @@ static void large_fleet_is_asked_and_watched_over_few_links(void **state)
     scenario_end(sim);
 }
 
+static void one_restarted_replica_does_not_send_a_query_to_all(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(12, MESSAGE_REFERRAL_MAX + 6);
+    struct sim_node *asker = outsider(sim, "main/backup", 0);
+    sim_run(sim, SECONDS(10));
+    for (size_t i = 0, restarted = 0; restarted < 2; i++) {
+        if (!is_replica(sim->nodes[i], "main/backup"))
+            continue;
+        sim_node_kill_network(sim->nodes[i]);
+        sim_run(sim, SECONDS(12));
+        const struct result result = ask(asker, CONTROL_RUNS, "main/backup");
+        assert_int_equal(result.runs[LEDGER_OK], 1);
+        assert_int_equal(result.asked, ++restarted == 1 ? OWNER_REPLICA_COUNT : sim->node_count - 1);
+    }
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_restarted_replica_does_not_send_a_query_to_all),
         cmocka_unit_test(one_job_is_asked_of_its_replicas_and_executors),
         cmocka_unit_test(history_is_found_after_all_replicas_were_drained),
         cmocka_unit_test(history_is_found_after_the_job_was_added_again_elsewhere),
