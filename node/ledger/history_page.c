@@ -48,7 +48,7 @@ static uint64_t hash_series(const struct ledger_occurrence *of)
     return mix(mix(hash, &of->target, sizeof of->target), &of->cause, sizeof of->cause);
 }
 
-static int newest_first(const void *element, const void *key)
+int history_page_compare_ends(const void *element, const void *key)
 {
     const struct history_page_end *left = element, *right = key;
     if (left->at_ms != right->at_ms)
@@ -59,7 +59,8 @@ static int newest_first(const void *element, const void *key)
 static void add_end(struct history_page *page, struct history_page_end end)
 {
     size_t at;
-    if (sorted_find(SORTED(page->ends, page->end_count, newest_first), &end, &at) || at == page->limit)
+    if (sorted_find(SORTED(page->ends, page->end_count, history_page_compare_ends), &end, &at) ||
+        at == page->limit)
         return;
     page->end_count -= page->end_count == page->limit;
     *SORTED_INSERT(page->ends, page->end_count, page->end_capacity, at) = end;

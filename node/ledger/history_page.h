@@ -48,5 +48,7 @@ bool history_page_is_crowded(const struct history_page *page);
 // Returns the next row from the sorted buckets, newest first, or NULL at the end. Its task rows follow it in
 // memory.
 const struct history_item *history_page_next(struct history_page *page);
+// Orders two `struct history_page_end`, newest first, for sorted_find().
+int history_page_compare_ends(const void *element, const void *key);
 
 #endif

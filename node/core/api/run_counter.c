@@ -205,18 +205,10 @@ static void fold_runs(struct api *api, struct answer *answer, int64_t after_ms)
     api_sort_history(api, answer, &answer->history);
 }
 
-static int newest_first(const void *element, const void *key)
-{
-    const struct history_page_end *left = element, *right = key;
-    if (left->at_ms != right->at_ms)
-        return left->at_ms > right->at_ms ? -1 : 1;
-    return (left->series > right->series) - (left->series < right->series);
-}
-
 static void add_end(struct answer_counter *counter, struct history_page_end end)
 {
     size_t at;
-    if (!sorted_find(SORTED(counter->ends, counter->end_count, newest_first), &end, &at))
+    if (!sorted_find(SORTED(counter->ends, counter->end_count, history_page_compare_ends), &end, &at))
         *SORTED_INSERT(counter->ends, counter->end_count, counter->end_capacity, at) = end;
 }
 
