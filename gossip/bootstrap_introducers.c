@@ -1,6 +1,7 @@
 #include "gossip/bootstrap_introducers.h"
 
 #include "gossip/failure_detector.h"
+#include "gossip/overload.h"
 #include "gossip/state.h"
 
 static size_t fleet_count(const struct gossip *gossip)
@@ -12,6 +13,12 @@ static size_t fleet_count(const struct gossip *gossip)
 static uint64_t scaled_ms(const struct gossip *gossip, uint64_t ms)
 {
     return ms * MIN_OF(fleet_count(gossip), (size_t)BOOTSTRAP_MEMBER_MAX) / BOOTSTRAP_MEMBER_MAX;
+}
+
+static uint64_t startup_limit_ms(const struct gossip *gossip)
+{
+    return gossip->started_ms + BOOTSTRAP_STARTUP_MS +
+           MIN_OF(gossip->overload.total_ms, (uint64_t)BOOTSTRAP_OVERLOAD_MS_MAX);
 }
 
 static bool is_mass_start(const struct gossip *gossip)
@@ -30,13 +37,13 @@ static uint64_t startup_end_ms(const struct gossip *gossip)
     // If this process was suspended, the wait restarts, because it must hear from all members again.
     since_ms = MAX_OF(since_ms, gossip->resumed_ms);
     uint64_t quiet_ms = is_mass_start(gossip) ? gossip->last_start_ms + BOOTSTRAP_QUIET_MS : 0;
-    return MIN_OF(MAX_OF(since_ms, quiet_ms) + grace_ms, gossip->started_ms + BOOTSTRAP_STARTUP_MS);
+    return MIN_OF(MAX_OF(since_ms, quiet_ms) + grace_ms + overload_backoff_ms(gossip) / 4,
+                  startup_limit_ms(gossip));
 }
 
 bool bootstrap_is_startup(const struct gossip *gossip)
 {
-    return fleet_count(gossip) >= BOOTSTRAP_FLEET_MIN &&
-           gossip->now_ms < gossip->started_ms + BOOTSTRAP_STARTUP_MS;
+    return fleet_count(gossip) >= BOOTSTRAP_FLEET_MIN && gossip->now_ms < startup_limit_ms(gossip);
 }
 
 uint64_t bootstrap_left_ms(const struct gossip *gossip)
@@ -135,7 +142,8 @@ void bootstrap_tick(struct gossip *gossip)
 {
     if (gossip->now_ms < gossip->introducer_ms || !bootstrap_left_ms(gossip))
         return;
-    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, BOOTSTRAP_RETRY_MS);
+    gossip->introducer_ms =
+        gossip->now_ms + scaled_ms(gossip, BOOTSTRAP_RETRY_MS) + overload_backoff_ms(gossip) / 8;
     if (is_mass_start(gossip))
         probe_lag(&gossip->probe, scaled_ms(gossip, BOOTSTRAP_LAG_MS), gossip->now_ms);
     size_t count = ring_count(gossip);

@@ -29,7 +29,9 @@ enum {
     BOOTSTRAP_MASS_ONE_IN = 10,
     // A fleet-wide start is considered over when no member has started for this long.
     BOOTSTRAP_QUIET_MS = 1500,
-    BOOTSTRAP_STARTUP_MS = 20000, // longest time for which the special startup rules apply
+    // Longest time for which the special startup rules apply, not counting time under overload
+    BOOTSTRAP_STARTUP_MS = 20000,
+    BOOTSTRAP_OVERLOAD_MS_MAX = 100000,
     // The times below apply to fleets of this size or more, and are scaled down for smaller ones.
     BOOTSTRAP_MEMBER_MAX = 200,
     // Extra time that a starting node waits before it contacts all members, counted from the first member

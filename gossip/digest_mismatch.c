@@ -2,6 +2,7 @@
 
 #include "gossip/bootstrap_introducers.h"
 #include "gossip/failure_detector.h"
+#include "gossip/overload.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
 
@@ -51,7 +52,7 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
     backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
     backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
     mismatch->kinds[what].backoff_ms = backoff_ms;
-    mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms;
+    mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms + overload_backoff_ms(gossip) / 2;
     mismatch->kinds[what].reported_ms = gossip->now_ms;
     if (what == GOSSIP_MEMBERS) // no sync removes a member that the peer has marked dead without a suspicion
         probe_hurry(&gossip->probe, gossip->now_ms);

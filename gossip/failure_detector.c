@@ -2,6 +2,7 @@
 
 #include "gossip/bootstrap_introducers.h"
 #include "gossip/clock_sampling.h"
+#include "gossip/overload.h"
 #include "gossip/state.h"
 
 // Returns the period over which the probes outside the regular cycle are spread. Without spreading, all nodes
@@ -73,6 +74,7 @@ static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct membe
     // For a local suspicion, each failed probe takes the place of an accuser.
     const size_t accusers = node->accusation_count ? node->accusation_count : MAX_OF(node->unanswered, 1U);
     uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, accusers, needed);
+    timeout_ms += overload_backoff_ms(gossip);
     return MAX_OF(node->state_ms, node->evidence_ms) + MAX_OF(timeout_ms, stream_patience_ms(gossip, node));
 }
 
@@ -217,8 +219,9 @@ void detector_relayed(struct gossip *gossip, struct members_node *node, const st
 
 uint64_t detector_fresh_ms(const struct gossip *gossip)
 {
-    return (bootstrap_is_startup(gossip) ? DETECTOR_FRESH_STARTUP : DETECTOR_FRESH) *
-           (uint64_t)GOSSIP_RETRY_MS;
+    if (!bootstrap_is_startup(gossip))
+        return DETECTOR_FRESH * (uint64_t)GOSSIP_RETRY_MS;
+    return DETECTOR_FRESH_STARTUP * (uint64_t)GOSSIP_RETRY_MS + gossip->overload.total_ms;
 }
 
 void detector_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
@@ -365,8 +368,9 @@ void detector_refute(struct gossip *gossip, const struct node_id *sender)
     if (!is_listed && gossip->accuser_count < COUNT_OF(gossip->accusers))
         gossip->accusers[gossip->accuser_count++] = *sender;
     if (!gossip->is_signing)
-        gossip->sign_ms =
-            MIN_OF(gossip->sign_ms, MAX_OF(gossip->now_ms, gossip->signed_ms + DETECTOR_REFUTE_MS));
+        gossip->sign_ms = MIN_OF(
+            gossip->sign_ms,
+            MAX_OF(gossip->now_ms, gossip->signed_ms + overload_interval_ms(gossip, DETECTOR_REFUTE_MS)));
 }
 
 // Returns when to sign a new alive record. Changes during startup are batched, because every node must verify
@@ -380,7 +384,8 @@ static uint64_t renewal_ms(const struct gossip *gossip)
     // on the node id, so that nodes do not all sign simultaneously.
     if (!gossip->is_outdated)
         return gossip->signed_ms + GOSSIP_STARTING_MS +
-               GOSSIP_LATER_MEMBER_MS * count * (256 + gossip->members.self.b[0]) / 256;
+               overload_interval_ms(gossip, GOSSIP_LATER_MEMBER_MS) * count *
+                   (256 + gossip->members.self.b[0]) / 256;
     if (gossip->signed_ms - gossip->started_ms < GOSSIP_STARTING_MS)
         pause_ms = GOSSIP_RENEW_MS + GOSSIP_RENEW_MEMBER_MS * count;
     return gossip->signed_ms + MIN_OF(pause_ms, (uint64_t)GOSSIP_STARTING_MS);
@@ -415,7 +420,9 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
     // chance.
     const bool lacks_accusers =
         node->accusation_count < (gossip->now_ms < gossip->cut_off_until_ms ? gossip->needed : 1);
-    if (is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss || lacks_accusers)
+    const bool needs_probe =
+        is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss || lacks_accusers;
+    if (needs_probe && !overload_postpones(gossip))
         detector_check(gossip, node, NULL);
     set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + probe_limit_ms(&gossip->probe, node)));
 }
@@ -424,7 +431,8 @@ static void node_due(struct gossip *gossip, struct members_node *node)
 {
     switch (node->state) {
     case MEMBERS_ALIVE:
-        if (bootstrap_left_ms(gossip) && bootstrap_introducer(gossip, 0) != node) {
+        if ((bootstrap_left_ms(gossip) && bootstrap_introducer(gossip, 0) != node) ||
+            overload_postpones(gossip)) {
             set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
             return;
         }
@@ -553,6 +561,8 @@ static void check_settled(struct gossip *gossip)
     if (bootstrap_left_ms(gossip))
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + bootstrap_left_ms(gossip) +
                                                           spread_ms(gossip) + GOSSIP_RETRY_MS);
+    if (overload_backoff_ms(gossip) >= OVERLOAD_SEVERE_MS && bootstrap_is_startup(gossip))
+        gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + spread_ms(gossip));
     bool is_over = gossip->now_ms >= gossip->settle_ms;
     bool is_waiting = awaits_members(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
@@ -611,7 +621,8 @@ void detector_tick(struct gossip *gossip)
     if (gossip->contact_ms <= gossip->now_ms) {
         const bool is_starting =
             gossip->now_ms - MAX_OF(gossip->started_ms, gossip->resumed_ms) < GOSSIP_STARTING_MS;
-        gossip->contact_ms = gossip->now_ms + (is_starting ? GOSSIP_RETRY_MS : gossip->interval_ms);
+        gossip->contact_ms = gossip->now_ms + (is_starting ? GOSSIP_RETRY_MS : gossip->interval_ms) +
+                             overload_backoff_ms(gossip);
         contact_dead(gossip);
         contact_dialable(gossip);
         contact_seed(gossip);

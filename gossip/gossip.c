@@ -2,6 +2,7 @@
 
 #include "gossip/bootstrap_introducers.h"
 #include "gossip/failure_detector.h"
+#include "gossip/overload.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
 
@@ -68,7 +69,9 @@ static void handle_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap
     // Limit the event loop delay that extends probe timeouts, because a long suspension of this process does
     // not mean that the machine is slow.
     probe_lag(&gossip->probe, MIN_OF(late_ms, (uint64_t)GOSSIP_GAP_MS), now_ms);
-    if (late_ms > GOSSIP_GAP_MS)
+    overload_on_lag(gossip, late_ms);
+    gossip->probe.backoff_ms = overload_backoff_ms(gossip);
+    if (late_ms > overload_gap_ms(gossip))
         detector_gap(gossip);
     else if (late_ms > GOSSIP_LATE_MS)
         detector_late(gossip);
@@ -83,7 +86,7 @@ void gossip_advance(struct gossip *gossip, uint64_t now_ms, int64_t wall_ms, uin
     mismatch_tick(gossip);
     probe_tick(&gossip->probe, (struct probe_time){now_ms, wall_ms});
     if (gossip->round_ms <= now_ms) {
-        gossip->round_ms = now_ms + GOSSIP_ROUND_MS;
+        gossip->round_ms = now_ms + overload_interval_ms(gossip, GOSSIP_ROUND_MS);
         rumor_expire(&gossip->rumors, now_ms);
         packet_builder_flood(gossip);
         if (gossip->rumors.count)

@@ -122,11 +122,16 @@ static uint64_t stream_ms(const struct probe *probe, const struct members_node *
                                                      : 0;
 }
 
+static uint64_t lag_allowance_ms(const struct probe *probe)
+{
+    return MAX_OF(PROBE_LAG_FACTOR * probe->lag_ms, probe->backoff_ms / 2);
+}
+
 static uint64_t direct_ms(const struct probe *probe, const struct members_node *node, enum probe_kind kind,
                           uint64_t now_ms)
 {
     uint64_t wait_ms = kind == PROBE_CONTACT ? probe_limit_ms(probe, node) : probe_timeout_ms(probe, node);
-    return wait_ms + stream_ms(probe, node, now_ms) / 4 + PROBE_LAG_FACTOR * probe->lag_ms;
+    return wait_ms + stream_ms(probe, node, now_ms) / 4 + lag_allowance_ms(probe);
 }
 
 static uint64_t indirect_ms(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
@@ -135,7 +140,7 @@ static uint64_t indirect_ms(const struct probe *probe, const struct members_node
     wait_ms = MIN_OF(wait_ms, probe_limit_ms(probe, node) / 2);
     if (probe->members->routes.has_relay && routes_is_lossy(&probe->members->routes, now_ms))
         wait_ms *= PROBE_LOSSY_FACTOR;
-    return wait_ms + stream_ms(probe, node, now_ms) + PROBE_LAG_FACTOR * probe->lag_ms;
+    return wait_ms + stream_ms(probe, node, now_ms) + lag_allowance_ms(probe);
 }
 
 static void ask_helper(struct probe *probe, const struct probe_pending *pending, const struct node_id *helper,
@@ -314,7 +319,7 @@ static void search_relay(struct probe *probe, struct probe_pending *pending, uin
     uint64_t cost_ms = PROBE_SEARCH_MS;
     size_t first = (size_t)random_below(probe->random, members->count), asked = 0;
     pending->search_ms = 0;
-    if (!target || probe->searched_ms > now_ms + (PROBE_SEARCH_BURST - 1) * cost_ms)
+    if (!target || probe->backoff_ms || probe->searched_ms > now_ms + (PROBE_SEARCH_BURST - 1) * cost_ms)
         return;
     for (size_t i = 0; i < members->count && asked < PROBE_SEARCH_COUNT_MAX; i++) {
         const struct members_node *node = members->nodes[(first + i) % members->count];
@@ -442,7 +447,7 @@ void probe_tick(struct probe *probe, struct probe_time time)
     probe_one(probe, time);
     probe->hurry_count -= probe->hurry_count > 0;
     const uint64_t interval_ms = probe->hurry_count ? profile_interval_ms(PROFILE_LAN) : probe->interval_ms;
-    probe->next_ms += interval_ms;
+    probe->next_ms += interval_ms + probe->backoff_ms / 4;
     // If this process was suspended, do not make up the probes that it missed.
     if (probe->next_ms <= time.now_ms)
         probe->next_ms = time.now_ms + interval_ms;

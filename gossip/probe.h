@@ -98,6 +98,7 @@ struct probe {
     struct random *random;   // borrowed
     uint64_t interval_ms;
     uint32_t sequence;
+    uint64_t backoff_ms;           // set by the caller from overload.h
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
     unsigned hurry_count;          // remaining probes at the pace of the lan profile

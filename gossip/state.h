@@ -8,6 +8,7 @@
 #include "gossip/gossip.h"
 #include "gossip/indirect_probe_relay.h"
 #include "gossip/outputs.h"
+#include "gossip/overload.h"
 #include "gossip/probe.h"
 
 enum { STATE_ACCUSER_COUNT_MAX = 8, STATE_SEEN_COUNT = 1024 };
@@ -30,6 +31,7 @@ struct gossip {
     void *pair_key_context;
     struct rumors rumors;
     struct mismatch mismatch;
+    struct overload overload;
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 

@@ -2,6 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "node/core/core_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/membership/stall.h"
@@ -104,7 +105,9 @@ static bool check_links(struct core *core)
     // If probes fail too, the network is partitioned, which the failure detector handles
     if (!peer_count || fleet_is_isolated(&core->fleet) || fleet_is_out(&core->fleet))
         stall->request_ms = 0;
-    const uint64_t silent_ms = stall->request_ms ? core->self.now_ms - stall->request_ms : 0;
+    uint64_t silent_ms = stall->request_ms ? core->self.now_ms - stall->request_ms : 0;
+    if (!stall->has_no_links)
+        silent_ms -= MIN_OF(silent_ms, overload_backoff_ms(core->fleet.gossip));
     if (silent_ms >= STALL_ECHO_MS)
         send_echoes(core, members);
     if (stall->has_no_links != (silent_ms >= STALL_PENDING_MS)) {

@@ -2,6 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
@@ -137,7 +138,8 @@ static void throttle(struct takeovers *takeovers)
     size_t members = members_live_count(gossip_members(takeovers->fleet->gossip));
     uint64_t pause_ms = (takeovers->jobs->count + OWNER_HASH_SCORES) * members / OWNER_SCORES_PER_MS;
     takeovers->jobs->owners.next_ms =
-        takeovers->self->now_ms + MIN_OF(pause_ms, (uint64_t)OWNER_DELAY_MS_MAX);
+        takeovers->self->now_ms +
+        MIN_OF(overload_interval_ms(takeovers->fleet->gossip, pause_ms), (uint64_t)OWNER_DELAY_MS_MAX);
 }
 
 bool owner_has_changed(struct takeovers *takeovers)

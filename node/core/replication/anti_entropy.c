@@ -1,5 +1,6 @@
 #include "node/core/replication/anti_entropy.h"
 
+#include "gossip/overload.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
@@ -145,7 +146,9 @@ void anti_entropy_tick(struct ledger *ledger)
         state->is_unsettled |= state->page.reading > 0;
         end_page(ledger);
     } else if (!state->is_walking && state->is_wanted && ledger->self->now_ms >= state->start_ms &&
-               fleet_is_settled(ledger->fleet)) {
+               fleet_is_settled(ledger->fleet) &&
+               (state->is_leaving ||
+                ledger->self->now_ms >= state->start_ms + overload_backoff_ms(ledger->fleet->gossip))) {
         state->is_walking = true;
         state->is_wanted = state->is_unsettled = false;
         state->page.last[0] = 0;

@@ -1,5 +1,6 @@
 #include "node/core/replication/replication.h"
 
+#include "gossip/overload.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
@@ -307,7 +308,8 @@ void replication_tick(struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
-        if (ledger->self->now_ms - item->sent_ms >= item->retry_ms)
+        if (ledger->self->now_ms - item->sent_ms >=
+            item->retry_ms + overload_backoff_ms(ledger->fleet->gossip) / 4)
             send_item(ledger, item);
     }
 }

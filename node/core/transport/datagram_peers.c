@@ -4,6 +4,7 @@
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
@@ -149,7 +150,9 @@ static void maybe_introduce(struct net *net, struct peer_state *peer, const stru
     bool is_early =
         peer->introduced_ms && net->self->now_ms - peer->introduced_ms < scale * PEERS_INTRODUCE_MS;
     bool is_needless = peers->is_introduced && fleet_is_counted(net->fleet, &peer->datagram.id);
-    if (is_needless || is_early || net->self->now_ms < peers->introduce_ms)
+    if (is_needless || is_early ||
+        (peers->introduce_ms &&
+         net->self->now_ms < peers->introduce_ms + overload_backoff_ms(net->fleet->gossip)))
         return;
     peers->introduce_ms =
         net->self->now_ms + (uint64_t)(peers->is_introduced ? PEERS_INTRODUCE_MS : PEERS_INTRODUCE_NEXT_MS);
@@ -169,7 +172,8 @@ static void send_request(struct net *net, struct peer_state *peer, const struct 
 
 static void request_session(struct net *net, struct peer_state *peer, const struct address *to)
 {
-    if (peer->requested_ms && net->self->now_ms - peer->requested_ms < PEERS_RETRY_MS)
+    if (peer->requested_ms &&
+        net->self->now_ms - peer->requested_ms < overload_interval_ms(net->fleet->gossip, PEERS_RETRY_MS))
         return;
     if (peer->requested_ms)
         maybe_introduce(net, peer, to);

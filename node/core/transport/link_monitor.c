@@ -1,5 +1,6 @@
 #include "node/core/transport/link_monitor.h"
 
+#include "gossip/overload.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
@@ -118,7 +119,8 @@ static uint64_t stall_ms(const struct net *net, const struct link *link)
     const uint64_t wait_ms =
         MAX_OF(profile_timeout_ms(fleet_pace(net->fleet, &link->node)) / 2, (uint64_t)LINK_MONITOR_STALL_MS);
     return MAX_OF(link->ping_ms, link->received_ms) +
-           (links_is_full(net, link) ? LINK_MONITOR_SILENT_MS : wait_ms);
+           (links_is_full(net, link) ? LINK_MONITOR_SILENT_MS : wait_ms) +
+           overload_backoff_ms(net->fleet->gossip);
 }
 
 // Pings a kept link that has been silent for its keepalive interval, or sets the timer for that.
@@ -167,7 +169,7 @@ static bool has_expired(const struct net *net, const struct link *link)
 {
     const uint64_t now_ms = net->self->now_ms;
     if (!link->is_open)
-        return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
+        return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip);
     const bool is_slow = fleet_pace(net->fleet, &link->node) != PROFILE_LAN;
     if (!links_is_relayed(link))
         return now_ms - link->used_ms > (is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS);

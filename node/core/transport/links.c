@@ -1,6 +1,7 @@
 #include "node/core/transport/links.h"
 
 #include "crdt/node_directory.h"
+#include "gossip/overload.h"
 #include "gossip/random.h"
 #include "node/core/effect.h"
 #include "node/core/join/join_sessions.h"
@@ -213,10 +214,10 @@ bool links_address(const struct net *net, const struct node_id *node, struct add
 bool links_reserve_socket(struct net *net)
 {
     struct link *victim = NULL;
-    const bool has_room = socket_find_room(net, &victim);
+    const bool may_dial = socket_may_dial(net, &victim);
     if (victim)
         links_close(net, victim);
-    return has_room;
+    return may_dial;
 }
 
 struct link *links_dial(struct net *net, const struct node_id *node)
@@ -227,7 +228,10 @@ struct link *links_dial(struct net *net, const struct node_id *node)
 
 void links_connect(struct net *net, const struct node_id *node, const struct address *address)
 {
-    if (!links_is_open(net, node) && !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node))
+    const struct link *link = links_find_node(net, node);
+    const bool has_link =
+        link && (link->is_open || (link->is_connected && address_equal(&link->dialed, address)));
+    if (!has_link && !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node))
         (void)open_at(net, node, address);
 }
 
@@ -294,7 +298,8 @@ void links_send_probe(struct net *net, const struct node_id *node, struct bytes 
     const struct node_id relay = paths_known_relay(net, node);
     if (!socket_is_fleet_large(net) || links_is_open(net, node) || !node_id_is_zero(&relay))
         (void)links_send(net, node, MESSAGE_PROBE, packet);
-    else if (links_dial_count(net) < LINKS_PROBE_DIAL_COUNT_MAX && links_may_send(net, node, MESSAGE_PROBE))
+    else if (!overload_postpones(net->fleet->gossip) && links_dial_count(net) < LINKS_PROBE_DIAL_COUNT_MAX &&
+             links_may_send(net, node, MESSAGE_PROBE))
         (void)links_send_direct(net, node, MESSAGE_PROBE, packet);
 }
 

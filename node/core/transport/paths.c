@@ -2,6 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
@@ -158,7 +159,9 @@ static void run_round(struct net *net, struct path *path)
     path->tried_ms = net->self->now_ms;
     const bool is_slow = fleet_pace(net->fleet, &path->node) != PROFILE_LAN;
     const uint64_t stagger_ms = is_slow ? PATHS_SLOW_STAGGER_MS : PATHS_STAGGER_MS;
-    path->round_ms = net->self->now_ms + (round < ROUND_RELAY ? stagger_ms : PATHS_ROUND_MS);
+    path->round_ms =
+        net->self->now_ms +
+        overload_interval_ms(net->fleet->gossip, round < ROUND_RELAY ? stagger_ms : PATHS_ROUND_MS);
     const struct node_id relay = paths_known_relay(net, &path->node);
     if (round == ROUND_DIAL && !node_id_is_zero(&relay) && may_use_relay(path))
         (void)relay_open(net, &path->node, &relay);
@@ -169,9 +172,12 @@ static void run_round(struct net *net, struct path *path)
     if (!is_recent(net, path->dialed_ms, PATHS_STAGGER_MS))
         dial(net, path);
     const struct link *dialing = find_dial(net, &path->node);
-    if (dialing && dialing->is_connected && round <= ROUND_RELAY)
+    if (dialing && dialing->is_connected &&
+        (round <= ROUND_RELAY || (socket_is_fleet_large(net) && !path->failed_ms)))
         return; // the node accepts connections and is probably just busy
     const unsigned head_start = fleet_is_outbound_only(net->fleet, &path->node);
+    if (!head_start && overload_postpones(net->fleet->gossip))
+        return;
     if (round + head_start >= ROUND_DIAL_BACK)
         request_dial_back(net, path);
     // Probes have already searched for a relay to a suspect. Hundreds of nodes need not repeat that.
@@ -230,7 +236,8 @@ static void drain_queue(struct net *net, struct path *path)
     for (size_t i = 0; i < path->count; i++) {
         struct paths_message message = path->queue[i];
         struct link *link = links_find_open(net, &path->node, message.is_direct);
-        if ((!link || link->is_stalled) && net->self->now_ms - message.queued_ms < PATHS_QUEUE_MS) {
+        if ((!link || link->is_stalled) && net->self->now_ms - message.queued_ms <
+                                               PATHS_QUEUE_MS + overload_backoff_ms(net->fleet->gossip)) {
             path->queue[kept++] = message;
             continue;
         }
@@ -343,7 +350,7 @@ void paths_on_closed(struct net *net, const struct link *link)
     if (!path || !links_is_dialing(link))
         return;
     if (path->count && path->busy_count < PATHS_BUSY_COUNT_MAX && socket_was_peer_busy(net, link)) {
-        postpone(net, path, (uint64_t)PATHS_STAGGER_MS << ++path->busy_count);
+        postpone(net, path, overload_interval_ms(net->fleet->gossip, PATHS_STAGGER_MS) << ++path->busy_count);
         return;
     }
     path->failed_ms = net->self->now_ms;

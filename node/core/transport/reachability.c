@@ -2,6 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -121,6 +122,9 @@ static void request_test(struct net *net)
     struct reachability *state = &net->reachability;
     if (net->self->now_ms < MAX_OF(state->test_ms, net->self->booted_ms + REACHABILITY_FIRST_MS))
         return;
+    if (overload_backoff_ms(net->fleet->gossip) &&
+        net->self->now_ms < MAX_OF(state->test_ms, net->self->booted_ms) + REACHABILITY_RETRY_MS_MAX)
+        return; // a dial could time out for lack of CPU time
     if (state->is_awaited || !fleet_is_counted(net->fleet, &state->tester))
         state->tester = (struct node_id){0};
     state->is_awaited = false;

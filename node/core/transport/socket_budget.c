@@ -1,5 +1,6 @@
 #include "node/core/transport/socket_budget.h"
 
+#include "gossip/overload.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/connection_limit.h"
@@ -36,7 +37,7 @@ size_t socket_count(const struct net *net)
     return count;
 }
 
-bool socket_find_room(const struct net *net, struct link **ret_victim)
+bool socket_may_dial(const struct net *net, struct link **ret_victim)
 {
     struct link *victim = NULL;
     size_t dial_count = 0;
@@ -47,7 +48,8 @@ bool socket_find_room(const struct net *net, struct link **ret_victim)
             victim = link;
     }
     if (victim && dial_count >= SOCKET_BUDGET_DIAL_COUNT) {
-        if (net->self->now_ms - victim->opened_ms < SOCKET_BUDGET_DIAL_MS)
+        if (net->self->now_ms - victim->opened_ms <
+            SOCKET_BUDGET_DIAL_MS + overload_backoff_ms(net->fleet->gossip))
             return false;
     } else if (socket_count(net) >= SOCKET_BUDGET_COUNT) {
         victim = socket_find_least_needed(net, false, NULL);
@@ -68,5 +70,7 @@ bool socket_is_fleet_large(const struct net *net)
 bool socket_was_peer_busy(const struct net *net, const struct link *link)
 {
     return link->is_connected && !link->received_ms &&
-           net->self->now_ms - link->opened_ms < LIMIT_HANDSHAKE_MS && socket_is_fleet_large(net);
+           net->self->now_ms - link->opened_ms <
+               LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip) &&
+           socket_is_fleet_large(net);
 }

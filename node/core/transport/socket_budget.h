@@ -24,7 +24,7 @@ size_t socket_count(const struct net *net); // direct links, open or not
 struct link *socket_find_least_needed(const struct net *net, bool is_inbound_only, const struct link *spared);
 // Returns whether this node may dial now. If so, sets *ret_victim to a link that must be closed first, or
 // NULL.
-bool socket_find_room(const struct net *net, struct link **ret_victim);
+bool socket_may_dial(const struct net *net, struct link **ret_victim);
 // Returns whether the fleet has more nodes than one of them can accept at the same moment.
 bool socket_is_fleet_large(const struct net *net);
 // Returns whether the peer has probably hung up on the closed `link` because too many nodes were dialling it.

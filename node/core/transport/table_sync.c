@@ -8,6 +8,7 @@
 #include "crdt/set_reconcile.h"
 #include "crdt/table_record.h"
 #include "gossip/members.h"
+#include "gossip/overload.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
@@ -130,7 +131,9 @@ static bool is_pending(const struct net *net, const struct node_id *node, enum s
     const struct link *link = links_find_node(net, node);
     if (!link || !(link->topics & 1u << topic))
         return false;
-    return !link->is_open || (topic == SYNC_MEMBERS && net->self->now_ms < link->queried_ms + SYNC_RETRY_MS);
+    return !link->is_open ||
+           (topic == SYNC_MEMBERS &&
+            net->self->now_ms < link->queried_ms + SYNC_RETRY_MS + overload_backoff_ms(net->fleet->gossip));
 }
 
 // Sends a request, marks its topic as pending on the link, and frees `body`.

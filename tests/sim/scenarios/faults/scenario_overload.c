@@ -4,6 +4,7 @@
 // the request later, without its outcome.
 #include "tests/sim/world/scenario.h"
 
+#include "gossip/overload.h"
 #include "node/core/core_state.h"
 
 enum { NODE_COUNT = 20, FEW = 3, JOB_COUNT = 4 };
@@ -127,9 +128,43 @@ static void run_on_all_nodes_counts_those_that_seem_dead(void **state)
     scenario_end(sim);
 }
 
+static uint64_t count_dials(const struct sim *sim)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < sim->node_count; i++)
+        count += sim->nodes[i]->core->net.links.next_id / 2;
+    return count;
+}
+
+// The nodes take turns on the CPU, each waiting for over a second.
+static void large_fleet_backs_off_while_its_host_is_overloaded(void **state)
+{
+    enum { LARGE_COUNT = 70, TURN_COUNT = 15 };
+    (void)state;
+    struct sim *sim = scenario_begin_large(7, LARGE_COUNT, "2026-09-22 10:00:00");
+    sim_run(sim, SECONDS(25));
+    const uint64_t dial_count = count_dials(sim);
+    for (size_t i = 0; i < LARGE_COUNT; i++)
+        sim_node_stop(sim->nodes[i]);
+    for (size_t i = 0; i < LARGE_COUNT * TURN_COUNT; i++) {
+        sim_node_continue(sim->nodes[i % LARGE_COUNT]);
+        sim_run(sim, 20);
+        sim_node_stop(sim->nodes[i % LARGE_COUNT]);
+    }
+    for (size_t i = 0; i < LARGE_COUNT; i++)
+        sim_node_continue(sim->nodes[i]);
+    assert_true(scenario_all_connected(sim, NULL));
+    assert_in_range(count_dials(sim) - dial_count, 0, 3 * LARGE_COUNT);
+    sim_run(sim, SECONDS(15));
+    for (size_t i = 0; i < LARGE_COUNT; i++)
+        assert_int_equal(overload_backoff_ms(sim->nodes[i]->core->fleet.gossip), 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(large_fleet_backs_off_while_its_host_is_overloaded),
         cmocka_unit_test(one_owner_remains_after_many_nodes_return),
         cmocka_unit_test(returning_owner_does_not_repeat_a_manual_run),
         cmocka_unit_test(new_owner_does_not_repeat_a_manual_run),

@@ -1,8 +1,7 @@
 // scenario_thousand.c - a fleet with far more nodes than a node has sockets.
 //
-//   scenario_thousand                    1,000 nodes, without the tests named extra_*, which take minutes
-//   more scenario_thousand NODES [PATTERN]    all tests, or those that match; 300 nodes show most faults much
-//   sooner
+//   scenario_thousand                    1,000 nodes, without the slow tests named extra_*
+//   scenario_thousand NODES [PATTERN]    all tests, or those that match; 300 nodes show most faults
 //
 // Starting such a fleet takes long, so the tests share one. Each leaves all nodes online and no job running.
 #include "tests/sim/world/scenario.h"
