@@ -182,8 +182,10 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
     for (const char *name; (name = command_line_find_nth(line, "metered", machine->metered_count));) {
         if (machine->metered_count == SENSORS_METERED_COUNT_MAX)
             return print_usage("--metered accepts at most %d interfaces", SENSORS_METERED_COUNT_MAX);
-        if (!conditions_is_link(name))
-            return print_usage("--metered %s: expected one interface name, like wlan0", name);
+        if (!conditions_is_link(name) || strcmp(name, "yes") == 0 || strcmp(name, "true") == 0)
+            return print_usage("--metered %s: expected one interface name, like wlan0; to reduce traffic, "
+                               "use --profile metered",
+                               name);
         machine->metered[machine->metered_count++] = name;
     }
     return COMMAND_DONE;
