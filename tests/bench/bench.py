@@ -1,7 +1,7 @@
 """The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
   bench.py [--rounds N] [--soak-minutes N] [PART]...
-  parts: runs late next heap queue waiting slots flash burst starts secrets memory table idle successor http outbound drain
+  The header of tools/bench lists the parts.
 
 Each round measures katydid and the baseline back to back, so that both see the same background load. The table
 shows both medians, and the median of the per-round ratios. No result causes a failure."""

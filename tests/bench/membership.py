@@ -7,7 +7,7 @@ import serf
 import tables
 
 NODE_COUNT = 200
-SERF_SECONDS_MAX = 60
+SERF_SECONDS_MAX = 120
 
 
 def measure_convergence(table, rounds):

@@ -38,7 +38,8 @@ def emulator_of(target):
 def versions():
     """Returns the versions of the tools that affect the result. In Debian 13, protoc-c prints a warning first."""
     return {name: re.search(r".* \d+\.\d+\.\d+.*", shell.run(program, "--version"))[0] for name, program in
-            (("clang", LLVM / "clang"), ("lld", LLVM / "ld.lld"), ("protoc-c", "protoc-c"))}
+            (("clang", LLVM / "clang"), ("lld", LLVM / "ld.lld"),
+             ("protoc-c", shutil.which("protoc-c") or "protoc"))}
 
 
 def flags_of(work, target):

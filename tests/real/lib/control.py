@@ -96,7 +96,7 @@ def count(node, what):
         # Local query only
         here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13, "queued": 17}[what]
         return sum(fields(reply[10]).get(number, 0) for reply in client.replies(here) if 10 in reply)
-    except EOFError:
+    except (EOFError, OSError):
         return 0
     finally:
         client.close()
