@@ -101,6 +101,7 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     node->confined = alive->confined;
     node->storage = alive->storage;
     node->stall = alive->stall;
+    node->voter = alive->voter;
     node->features = alive->features;
     memcpy(node->version, alive->version, sizeof node->version);
     memcpy(node->zone_data, alive->zone_data, sizeof node->zone_data);

@@ -75,6 +75,7 @@ struct members_node {
     enum member_confined confined;
     enum member_storage storage;
     enum member_stall stall;
+    struct member_voter voter;
     char version[NAME_SIZE];
     struct features features;
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown

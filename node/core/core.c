@@ -254,6 +254,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_FILE_SETTLED:
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
+    case FRAME_BALLOT:
+    case FRAME_VOTES:
     case FRAME_KIND_COUNT:
         return; // these frames are sent to the runner, never by it
     }

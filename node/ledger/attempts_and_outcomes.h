@@ -87,7 +87,8 @@ struct attempt_table {
     // Owned ring of the last ATTEMPTS_CAUSE_COUNT occurrences that attempts_evict_oldest() has
     // noted; NULL until the first
     struct attempts_evicted *evicted;
-    size_t evicted_count; // including those that have left the ring
+    struct receipts *receipts; // owned; NULL until an at-most-once attempt fails (failure_receipts.h)
+    size_t evicted_count;      // including those that have left the ring
     // Latest end of an occurrence that has left the ring, or 0
     int64_t forgotten_ms;
     uint32_t takeover; // number of takeovers that this node has started

@@ -47,7 +47,7 @@ enum {
     LIMIT_LIFTED_PAUSE_COUNT_MAX = 64,
     LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
     LIMIT_TARGET_COUNT_MAX = 256,
-    LIMIT_VOTER_COUNT_MAX = 15,
+    LIMIT_VOTER_COUNT_MAX = 7,
     LIMIT_CRON_SIZE_MAX = 1024,    // maximum size of a cron expression; most are under 100 bytes
     LIMIT_TIME_TEXT_SIZE_MAX = 64, // maximum size of a duration or time typed by a user
     LIMIT_LEDGER_ITEM_COUNT_MAX = 64,

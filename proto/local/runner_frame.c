@@ -243,6 +243,8 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {heartbeat},
     [FRAME_PREFLIGHT] = {preflight, reason},
+    [FRAME_BALLOT] = {run, data},
+    [FRAME_VOTES] = {data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

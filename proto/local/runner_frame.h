@@ -66,6 +66,10 @@ enum frame_kind {
     // The network process sends this to ask whether a job could start on this node. The runner replies with a
     // frame of the same kind and the same `preflight`, whose `reason` is empty if the job could start.
     FRAME_PREFLIGHT,
+    // The runner asks for votes on the ballot in `data` (proto/record/ballot.h), and then denies the START of
+    // `run` with FRAME_RULE_PENDING.
+    FRAME_BALLOT,
+    FRAME_VOTES, // the network process's answer, which it sends before it repeats the START
     FRAME_KIND_COUNT,
 };
 

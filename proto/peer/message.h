@@ -83,6 +83,13 @@ enum message_type {
     MESSAGE_CAUSE_CHANGED,   // the answer to a recent MESSAGE_QUERY_CAUSE has changed. Body: the cause.
     // A third node's updates for a subscriber. Body: that node's id | the body of its MESSAGE_WATCH_EVENTS.
     MESSAGE_WATCH_FORWARDED,
+    // Votes for at-most-once jobs (proto/peer/vote_messages.h): three requests, each followed by its reply
+    MESSAGE_VOTE_WANT,
+    MESSAGE_VOTE,
+    MESSAGE_SEAL_WANT,
+    MESSAGE_SEAL,
+    MESSAGE_VOTE_COPY_WANT,
+    MESSAGE_VOTE_COPY,
     MESSAGE_TYPE_COUNT,
 };
 

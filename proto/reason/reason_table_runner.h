@@ -44,6 +44,31 @@
     ROW(WORKERS_NOT_ALLOWED, OTHER, "{node} is a worker, and the job lacks `workers: yes` (--workers)") \
     ROW(SHARD_COUNT_MISMATCH, OTHER, "the job has {expected:number} numbered tasks, not {count:number}") \
     ROW(ROLLOUT_TARGET_MISSING, OTHER, "the start request for a rolling run must name a target node") \
+    /* At-most-once jobs */ \
+    ROW(GUARANTEE_PER_NODE, DENIED, \
+        "at-most-once cannot be combined with --spread all, whose nodes run the job independently|; use --rolling") \
+    ROW(GUARANTEE_FIXED_DELAY, DENIED, \
+        "at-most-once cannot be combined with --every-from end, because nodes can disagree on its due times|; " \
+        "use a fixed interval") \
+    ROW(GUARANTEE_TRIGGER, DENIED, \
+        "at-most-once cannot be combined with {trigger} triggers, whose runs have no time that all nodes agree on|; " \
+        "let another job emit an event instead") \
+    ROW(RUN_WITHOUT_DATE, OTHER, \
+        "at-most-once needs a run that goes back to a due time, an event or a manual run, and this one does not") \
+    ROW(NO_VOTERS, OTHER, "the job is at-most-once, but the fleet has no voters|; run `katydid voters set`") \
+    ROW(NO_MAJORITY, OTHER, \
+        "no majority: {count:number} of the {needed:number} votes needed[; no answer from {missing}]" \
+        "[; {abstaining} cannot vote on this run yet]{?attempt:number}|; see `katydid voters`") \
+    ROW(VOTES_TOO_OLD, OTHER, \
+        "{voters} cannot tell whether the run has started: it is older than the voter list or than their oldest " \
+        "vote|; check, then use `katydid retry`") \
+    ROW(VOTES_TAKEN, OTHER, \
+        "{voters} voted for a start on {node} (fencing token {fence:number}), and its outcome is unknown" \
+        "{?attempt:number}|; check, then use `katydid retry`") \
+    ROW(VOTES_OTHER_TRIGGER, OTHER, "{node} got the votes for this run under another trigger or schedule") \
+    ROW(VOTED, OTHER, "voters {voters}, fencing token {fence:number}") \
+    ROW(LOG_VOTED, OTHER, "voted for attempt {attempt:number} on {node}, fencing token {fence:number}") \
+    ROW(LOG_VOTE_WAIT, OTHER, "blocked, and waiting for up to {wait:duration}: {cause:reason}") \
     /* Denials: limits */ \
     ROW(ATTEMPT_LIMIT, OTHER, "attempt {attempt:number} exceeds the limit of {limit:number}") \
     ROW(ATTEMPT_REPEATED, OTHER, "attempt {attempt:number} has already started on this node") \

@@ -70,8 +70,7 @@ static const struct codec_field REVOKE_FIELDS[] = {
     CODEC_ANY(4, struct authority_entry, revoke.more),
 };
 static const struct codec_field VOTERS_FIELDS[] = {
-    CODEC_NAME(1, struct authority_entry, voters.group),
-    CODEC_NUMBER(2, struct authority_entry, voters.epoch, 1, INT64_MAX),
+    CODEC_NUMBER(4, struct authority_entry, voters.forced_ms, 0, LIMIT_WALL_MS_MAX),
     CODEC_ID_SET(3, struct authority_entry, voters.nodes, voters.node_count, LIMIT_VOTER_COUNT_MAX),
 };
 static const struct codec_field SETTING_FIELDS[] = {
@@ -102,7 +101,8 @@ static void entry_read(struct codec *codec, void *out)
         entry->change = (enum authority_change)change;
         codec_read(codec, &CHANGES[change], parts[change], entry);
     }
-    codec_check(codec, entry->change != AUTHORITY_VOTERS || entry->voters.node_count > 0);
+    codec_check(codec, entry->change != AUTHORITY_VOTERS ||
+                           (entry->voters.node_count >= 3 && entry->voters.node_count % 2));
 }
 
 static void entry_write(const void *in, struct arena *scratch, void *message)

@@ -79,10 +79,10 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
         bool more;
     } revoke;
     struct { // AUTHORITY_VOTERS
-        char group[NAME_SIZE];
-        uint64_t epoch;
         const struct node_id *nodes;
-        size_t node_count;
+        size_t node_count; // 3, 5 or 7
+        // If not 0, the list needs no seals of earlier lists, and refuses runs dated up to this wall time
+        int64_t forced_ms;
     } voters;
     struct { // AUTHORITY_SETTING
         char key[NAME_SIZE];

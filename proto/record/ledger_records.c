@@ -199,6 +199,7 @@ static void ledger_write_claim(const void *in, struct arena *scratch, void *mess
 static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_PART(1, struct ledger_claim, occurrence, &OCCURRENCE),
     CODEC_ID(2, struct ledger_claim, run),
+    CODEC_ID_OR_ZERO(14, struct ledger_claim, receipt),
     CODEC_ID(3, struct ledger_claim, executor),
     CODEC_COUNTER(4, struct ledger_claim, executor_generation),
     CODEC_NUMBER(5, struct ledger_claim, attempt, 1, LIMIT_ATTEMPT_MAX),
@@ -297,6 +298,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_COUNTER(14, struct ledger_result, generation),
     CODEC_ANY(200, struct ledger_result, is_summary),
     CODEC_ID(15, struct ledger_result, definition),
+    CODEC_ID_OR_ZERO(19, struct ledger_result, receipt),
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),

@@ -146,6 +146,8 @@ static const struct codec_field ALIVE_FIELDS[] = {
     RESOURCES_ROW(21, struct member_alive, capacity),
     CODEC_NUMBER(22, struct member_alive, stall, 0, MEMBER_STALL_NO_LINKS),
     CODEC_ANY(25, struct member_alive, is_outbound_only),
+    CODEC_NUMBER(27, struct member_alive, voter.state, 0, MEMBER_VOTER_CANNOT_STORE),
+    CODEC_NUMBER(28, struct member_alive, voter.awaited, 0, (1 << LIMIT_VOTER_COUNT_MAX) - 1),
 };
 static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),
                                           .descriptor = &katydid__member__alive__descriptor,

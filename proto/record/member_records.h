@@ -32,6 +32,22 @@ enum member_stall {
     MEMBER_STALL_DISK,
     MEMBER_STALL_NO_LINKS,
 };
+// What a node says about itself as a voter (node/core/voting/voter.h)
+enum member_voter_state {
+    MEMBER_VOTER_NONE, // not on the newest voter list that the node knows
+    MEMBER_VOTER_READY,
+    MEMBER_VOTER_RECOVERING, // votes only on runs dated after its start, until it has copied the others'
+                             // votes
+    MEMBER_VOTER_AWAITS_SEALS,
+    MEMBER_VOTER_CLOCK_UNTRUSTED,
+    MEMBER_VOTER_CANNOT_STORE,
+};
+
+struct member_voter {
+    enum member_voter_state state;
+    uint32_t awaited; // while recovering: bit i is set if voter i of the list has failed to send its votes
+};
+
 enum member_confined { MEMBER_CONFINED_NO, MEMBER_CONFINED_PARTLY, MEMBER_CONFINED_FULL };
 
 // Lists the time zones that jobs use but for which a node has no usable data; any that do not fit in the
@@ -66,6 +82,7 @@ struct member_alive {
     enum member_confined confined;
     enum member_storage storage;
     enum member_stall stall;
+    struct member_voter voter;
     char version[NAME_SIZE];
     struct features features;
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone data, such as "2026a", or "" if unknown

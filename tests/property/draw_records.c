@@ -478,7 +478,7 @@ static const struct generator {
     {ENVELOPE_LEAVE, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_SUSPICION, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_CLAIM, FACT_CLAIM, 4, draw_run, encode_claim},
-    {ENVELOPE_GRANT, FACT_INERT, 1, NULL, NULL},
+    {ENVELOPE_VOTE, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_RESULT, FACT_RESULT, 14, draw_run, encode_result},
     {ENVELOPE_SKIP, FACT_SKIP, 5, draw_run, encode_skip},
     {ENVELOPE_CURSOR, FACT_INERT, 1, NULL, NULL},

@@ -99,6 +99,8 @@ struct jobs_pending {
     bool is_held;  // waiting for a start condition (scheduler/condition_wait.h)
     // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
     bool is_placed;
+    bool awaits_votes; // is_held because no majority has voted for it yet (scheduler/vote_wait.h)
+    uint64_t taken_ms; // monotonic time since which the votes are known to be another node's, or 0
     // If waiting for a start condition: earliest wall time at which the attempt could have started
     int64_t ready_ms;
     int64_t start_ms;          // wall time to start at: the due time, or later for a retry
@@ -180,6 +182,7 @@ struct job_spec {
     bool had_dependencies;    // a version that was recently replaced had such a trigger
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
+    bool is_at_most_once;
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_signer_expired; // the signer's key is outside its validity period
 };
@@ -311,6 +314,7 @@ struct job {
     bool has_open_fanout;   // a run made of several tasks may be in progress (scheduler/fanout.h)
     bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
     char *path_warning;     // owned; see scheduler/path_warning.h, or NULL
+    char *vote_problem;     // owned; why a due run has no majority (scheduler/vote_wait.h), or NULL
     char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
 
     struct job_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended

@@ -35,6 +35,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .confined = fleet->self->confined,
                                  .storage = (enum member_storage)fleet->self->storage,
                                  .stall = fleet->stall.state,
+                                 .voter = fleet->voter,
                                  .features = fleet->self->features,
                                  .active_ms = fleet->self->now_ms - fleet->clone.active_ms};
     if (fleet->clone.seen_ms)

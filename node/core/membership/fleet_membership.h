@@ -38,6 +38,7 @@ struct fleet {
     struct self *self;
     struct clone clone;
     struct stall stall;
+    struct member_voter voter; // what this node announces; written by voting/voter.c
     struct contact_history contacts;
     struct worker_refusals refusals;
     struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
@@ -128,6 +129,8 @@ uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id);
 // Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
 // that is UINT64_MAX. Workers are left out. Returns their number.
 size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity);
+// Returns the state that the node last announced as a voter. The node may have gone offline since.
+struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id *id);
 bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id);
 // Returns true if this node is a worker and no peer is online.
 bool fleet_lacks_peer(const struct fleet *fleet);

@@ -391,3 +391,11 @@ void fleet_count_members(const struct fleet *fleet, struct control_status *statu
         status->members_dead += state == CONTROL_DEAD;
     }
 }
+
+struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id *id)
+{
+    if (node_id_equal(id, &fleet->self->id))
+        return fleet->voter;
+    const struct members_node *member = fleet->gossip ? gossip_find(fleet->gossip, id) : NULL;
+    return member ? member->voter : (struct member_voter){0};
+}

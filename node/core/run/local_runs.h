@@ -62,6 +62,8 @@ struct run {
     uint64_t ended_now_ms; // monotonic time at which the run ended
     struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
     struct log log;
+    struct vote_round *round;  // owned; NULL unless the runner has asked for votes (scheduler/vote_wait.h)
+    uint64_t taken_ms;         // as in struct jobs_pending
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet
     // The run whose slot this run was given after waiting in the queue. The job name is "" if this run did
     // not wait.

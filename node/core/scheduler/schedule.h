@@ -50,6 +50,7 @@ struct schedule {
     struct trigger_sources *sources;
     struct runs *runs;
     struct permits *permits;
+    struct voter *voter;
     struct orphans orphans;
     struct poison_guard poison;
     struct dispatch dispatch;

@@ -277,7 +277,7 @@ static int feed(struct input *input)
     case ENVELOPE_EVENT:
         return feed_event(input, &by);
     case ENVELOPE_GENESIS:
-    case ENVELOPE_GRANT:
+    case ENVELOPE_VOTE:
     case ENVELOPE_RESULT:
         return 0; // Accept these kinds of record without storing them, because no start depends on them.
     default:

@@ -179,14 +179,12 @@ static void revocations_voters_and_settings_round_trip(void **state)
     assert_memory_equal(&decoded.revoke.key, &keys[1], sizeof keys[1]);
     assert_int_equal(decoded.revoke.stamp, 77);
 
-    entry =
-        (struct authority_entry){.number = 2, .change = AUTHORITY_VOTERS, .voters = {"core", 4, nodes, 3}};
+    entry = (struct authority_entry){.number = 2, .change = AUTHORITY_VOTERS, .voters = {nodes, 3, 4}};
     buffer_clear(&fixture->body);
     authority_entry_encode(&entry, &fixture->body);
     assert_int_equal(authority_entry_decode(buffer_view(&fixture->body), &fixture->arena, &decoded), 0);
     assert_int_equal(decoded.change, AUTHORITY_VOTERS);
-    assert_string_equal(decoded.voters.group, "core");
-    assert_int_equal(decoded.voters.epoch, 4);
+    assert_int_equal(decoded.voters.forced_ms, 4);
     assert_int_equal(decoded.voters.node_count, 3);
     assert_memory_equal(decoded.voters.nodes, nodes, sizeof nodes);
 
@@ -203,20 +201,20 @@ static void revocations_voters_and_settings_round_trip(void **state)
 static void entries_have_bounds(void **state)
 {
     (void)state;
-    struct node_id nodes[LIMIT_VOTER_COUNT_MAX + 1] = {0};
+    struct node_id nodes[LIMIT_VOTER_COUNT_MAX + 2] = {0};
     for (size_t i = 0; i < COUNT_OF(nodes); i++)
         nodes[i].b[0] = (uint8_t)i;
     struct authority_entry entry = {
-        .number = LIMIT_AUTHORITY_COUNT_MAX, .change = AUTHORITY_VOTERS, .voters = {"core", 1, nodes, 15}};
+        .number = LIMIT_AUTHORITY_COUNT_MAX, .change = AUTHORITY_VOTERS, .voters = {nodes, 7, 0}};
     assert_true(accepts_authority_entry(&entry));
-    entry.voters.node_count = LIMIT_VOTER_COUNT_MAX + 1;
-    assert_false(accepts_authority_entry(&entry));
-    entry.voters.node_count = 0;
-    assert_false(accepts_authority_entry(&entry));
+    for (size_t count = 0; count <= COUNT_OF(nodes); count++) {
+        entry.voters.node_count = count;
+        assert_int_equal(accepts_authority_entry(&entry), count == 3 || count == 5 || count == 7);
+    }
     entry.voters.node_count = 3;
     nodes[2] = nodes[0]; // a duplicate voter could form a majority alone
     assert_false(accepts_authority_entry(&entry));
-    entry.voters.node_count = 2;
+    nodes[2].b[0] = 2;
     entry.number = LIMIT_AUTHORITY_COUNT_MAX + 1;
     assert_false(accepts_authority_entry(&entry));
     entry.number = 0;
