@@ -121,6 +121,13 @@ static const struct command_option EXPEL[] = {
              "compromised"},
 };
 
+static const struct command_option VOTERS[] = {
+    {"force", NULL,
+     .help = "set: do without the previous voters, whose majority is lost for good; if they still run "
+             "somewhere, a job can run twice"},
+    {"root", "FILE", .help = "set: the root key", .default_text = "root.key in your key directory"},
+};
+
 static const struct command_option KEY[] = {
     {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
     {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
@@ -215,6 +222,13 @@ static const struct command COMMANDS[] = {
             .example = "role gw-1 worker",
             .details =
                 "A worker runs only jobs with --workers or pinned to it, and has no say on other jobs."),
+    COMMAND("voters", commands_voters, "[set NODE...]", 0, SIZE_MAX,
+            "show or choose the nodes that vote on at-most-once jobs", .example = "voters set nas pi1 pi2",
+            COMMAND_OPTIONS(VOTERS),
+            .details =
+                "A job with --at-most-once starts only if a majority of the voters agrees. Choose 3, 5 or 7 "
+                "peers that are always on. A change needs the root key and a majority of the previous "
+                "voters; the command exits with 5 if they have not confirmed it within 20 seconds."),
     COMMAND(
         "key", commands_key, "list|request NAME|grant FILE|revoke NAME", 1, 2,
         "list, request, grant or revoke operator keys",

@@ -80,6 +80,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
      .heading = "Set for some runs"},
     {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},
+    {"KATYDID_FENCE",
+     .help = "with --at-most-once: the fencing token, a number that is higher for a later run or attempt"},
     {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},
     {"KATYDID_EVENT_FROM", .help = "the operator or node that emitted the event"},
     {"KATYDID_EVENT_DATA", .help = "the data of the event or of `run --data`; not set with --stdin event or "

@@ -35,7 +35,7 @@ function Duplicates() {
     const total = groups.length && `${groups.length < ROW_COUNT ? "" : "the last "}${count(Math.min(groups.length, ROW_COUNT), "due time")}`;
     return (
         <ProblemSection title="Duplicate runs" total={total} asked={asked} none={`No duplicate runs in the last ${DAY_COUNT} days.`}
-            advice="During a network partition, each side runs the job. Check whether the extra run did harm. A job pinned with `--node` runs only on that node.">
+            advice="During a network partition, each side runs the job. Check whether the extra run did harm. To prevent it, run `katydid set JOB --at-most-once`.">
             <Table rows={groups.slice(0, ROW_COUNT)} keyOf={([run]) => run.run} columns={[
                 ["Due", ([run]) => time(timeOf(run), nowMs()), "when"],
                 ["Job", ([run]) => <JobLink job={run.job} />],

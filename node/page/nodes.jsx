@@ -69,7 +69,21 @@ const COLUMNS = [
     ["Labels", labelsOf, "wide"],
 ];
 
-function List({ search = "" }) {
+const Voters = ({ voters }) => voters?.items.length > 0 && (
+    <Section title="Voters" aside={`${voters.available} of ${voters.items.length} can vote; an at-most-once run needs ${voters.needed}`}>
+        <Table rows={[...voters.items].sort(byName)} keyOf={({ id }) => id} columns={[
+            ["Voter", ({ name }) => <NodeLink name={name} />, "name"],
+            ["State", ({ state, available, waiting_for }) => (
+                <>
+                    <State word={state.replace("_", " ")} tone={available ? "good" : "bad"} />
+                    {waiting_for.length > 0 && <span class="quiet"> waiting for {waiting_for.join(", ")}</span>}
+                </>
+            )],
+        ]} />
+    </Section>
+);
+
+function List({ search = "", status }) {
     const { all, members, meters } = useMembers(kinds("run", "member", "job")), wanted = search.trim().toLowerCase();
     const shown = all.filter((member) => [member.name, member.state, member.role, member.profile, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
     return (
@@ -82,6 +96,7 @@ function List({ search = "" }) {
             {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a node.</p>}
             <LoadState of={members.answer ? meters : members} />
+            {!wanted && <Voters voters={itemsOf(status.answer, "status")[0]?.voters} />}
         </>
     );
 }
@@ -92,7 +107,8 @@ function failoverOf({ owner, per_node }) {
 }
 
 // Shows where the node's jobs would move if it failed. Jobs that no other node can run come first.
-function FailureImpact({ name }) {
+function FailureImpact({ name, voters }) {
+    const isDecisive = voters?.items.some((voter) => voter.name === name && voter.available) && voters.available === voters.needed;
     const refresh = { on: kinds("member", "job") };
     const all = useQuery("/v1/owner", { names: name, limit: JOB_COUNT }, refresh);
     const orphans = useQuery("/v1/owner", { names: name, limit: JOB_COUNT, failed: true }, refresh);
@@ -101,10 +117,11 @@ function FailureImpact({ name }) {
     const successors = [...byJob.values()].slice(0, JOB_COUNT);
     return (
         <Section title="If this node fails" aside={tally?.match_count > successors.length && <a href={linkTo("jobs", "", { node: name })}>all its jobs</a>}>
+            {isDecisive && <p class="note warn">The voters would lose their majority, which blocks all at-most-once jobs.</p>}
             {tally && (
                 <p>
                     {tally.match_count ? `It owns ${count(tally.match_count, "job")}; ` : "It owns no jobs."}
-                    {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them cannot run on any other node.` : "all of them would keep running.")}
+                    {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them cannot run on any other node.` : isDecisive ? "all of them have another node." : "all of them would keep running.")}
                 </p>
             )}
             <Table rows={successors} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Effect", failoverOf]]} />
@@ -124,7 +141,7 @@ function Node({ name, status }) {
     const member = all.find((one) => one.name === name), isAlive = member?.state === "alive";
     const queues = useQuery(isAlive && "/v1/queue", { names: name, limit: QUEUE_LIMIT }, { on: kinds("run"), everyMs: 3000 });
     const [queue] = itemsOf(queues.answer, "queue");
-    const findings = itemsOf(status.answer, "status")[0]?.findings ?? [];
+    const { findings = [], voters } = itemsOf(status.answer, "status")[0] ?? {};
     if (!member) return <><h1>{name}</h1>{members.answer ? <p>There is no node of that name.</p> : <LoadState of={members} />}</>;
     return (
         <>
@@ -155,10 +172,10 @@ function Node({ name, status }) {
                         </Section>
                     )}
                 </div>
-                {(isAlive || member.state === "suspect") && <FailureImpact name={name} />}
+                {(isAlive || member.state === "suspect") && <FailureImpact name={name} voters={voters} />}
             </div>
         </>
     );
 }
 
-export const Nodes = ({ route, status }) => (route.subject ? <Node name={route.subject} status={status} /> : <List search={route.query.search} />);
+export const Nodes = ({ route, status }) => (route.subject ? <Node name={route.subject} status={status} /> : <List search={route.query.search} status={status} />);

@@ -27,6 +27,7 @@ async function loadRun(job, { at_ms, run }, signal) {
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
 
 function factsOf({ why, row }, now) {
+    const isExplained = !row || row.run === why.run; // otherwise the view shows one task or another attempt
     const lateMs = row?.started_ms - why.triggered_ms - row?.jitter_ms;
     const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "retry" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
@@ -40,6 +41,8 @@ function factsOf({ why, row }, now) {
         ["Started", row?.started_ms && [time(row.started_ms, now), ...start].join(", ")],
         [row?.ended_ms ? "Duration" : "Running for", row?.started_ms && (row.ended_ms || !row.outcome) && duration(tookMs(row, now))],
         ["Attempt", row?.attempt > 1 && row.attempt],
+        ["Voters", isExplained && why.voters.length > 0 && why.voters.map((name, i) => <>{i > 0 && ", "}<NodeLink name={name} /></>)],
+        ["Fencing token", isExplained && why.fence && <code>{why.fence}</code>],
         ["Used", [row?.cpu_ms && `${duration(row.cpu_ms)} of CPU`, row?.memory_bytes && `${size(row.memory_bytes)} of memory`].filter(Boolean).join(", ")],
         ["Frozen", row?.frozen_ms && duration(row.frozen_ms)],
         ["Run", row?.run && <code>{row.run.slice(0, 8)}</code>],

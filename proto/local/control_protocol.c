@@ -51,6 +51,14 @@ static const struct codec_field PROBLEM_FIELDS[] = {
 };
 static const struct codec_record PROBLEM = {CODEC_ROWS(PROBLEM_FIELDS, struct control_problem)};
 
+static const struct codec_field VOTER_FIELDS[] = {
+    CODEC_ID_OR_ZERO(1, struct control_voter, node),
+    CODEC_TEXT(2, struct control_voter, name, LIMIT_NAME_SIZE_MAX),
+    CODEC_NUMBER(3, struct control_voter, state, 0, CONTROL_VOTER_EXPELLED),
+    CODEC_TEXTS(4, struct control_voter, awaited, awaited_count, LIMIT_VOTER_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+};
+static const struct codec_record VOTER = {CODEC_ROWS(VOTER_FIELDS, struct control_voter)};
+
 static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ID_OR_ZERO(1, struct control_status, node),
     CODEC_TEXT(2, struct control_status, node_name, LIMIT_TEXT_SIZE_MAX),
@@ -96,6 +104,11 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(51, struct control_status, history_dropped_ms),
     CODEC_ANY(52, struct control_status, keep_ms),
     CODEC_ANY(53, struct control_status, keep_runs),
+    CODEC_PARTS(54, struct control_status, voters.items, voters.count, LIMIT_VOTER_COUNT_MAX,
+                struct control_voter, &VOTER),
+    CODEC_ANY(55, struct control_status, voters.needed),
+    CODEC_ANY(56, struct control_status, voters.available),
+    CODEC_ANY(57, struct control_status, voters.is_pending),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {
@@ -239,6 +252,8 @@ static const struct codec_field WHY_FIELDS[] = {
     CODEC_ANY(10, struct control_why, is_due),
     CODEC_NUMBER(11, struct control_why, trigger, 0, UINT16_MAX),
     CODEC_TEXT(12, struct control_why, trigger_text, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(13, struct control_why, voters, voter_count, LIMIT_VOTER_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(14, struct control_why, fence),
     CODEC_ANY(500, struct control_why, is_retrying),
     CODEC_ANY(501, struct control_why, is_manual_retry),
 };
@@ -382,6 +397,8 @@ static const struct codec_field METRICS_FIELDS[] = {
     CODEC_NUMBERS(22, struct control_metrics, late_counts, late_bucket_count, METRICS_BUCKET_COUNT, 0, 0),
     CODEC_ANY(23, struct control_metrics, late_sum_ms),
     CODEC_ANY(30, struct control_metrics, zones_differing),
+    CODEC_ANY(31, struct control_metrics, voters_needed),
+    CODEC_ANY(32, struct control_metrics, voters_available),
     CODEC_PARTS(24, struct control_metrics, traffic, traffic_count, METRICS_ROW_COUNT_MAX,
                 struct control_traffic, &TRAFFIC),
 };

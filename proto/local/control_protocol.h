@@ -137,6 +137,36 @@ struct control_problem {
     const char *text; // the problem, as an encoded REASON_FINDING_* reason (proto/reason/reason.h)
 };
 
+enum control_voter_state {
+    CONTROL_VOTER_READY,
+    CONTROL_VOTER_RECOVERING, // votes only on runs that are newer than its last start
+    // A voter in one of the following states gives no votes.
+    CONTROL_VOTER_PENDING, // lacks the newest voter list, or the seals of the previous one
+    CONTROL_VOTER_CLOCK_UNTRUSTED,
+    CONTROL_VOTER_CANNOT_STORE,
+    CONTROL_VOTER_OFFLINE,
+    // The following states do not end without an operator.
+    CONTROL_VOTER_WORKER,
+    CONTROL_VOTER_LEFT,
+    CONTROL_VOTER_EXPELLED,
+};
+
+struct control_voter {
+    struct node_id node;
+    const char *name;
+    enum control_voter_state state;
+    const char *const *awaited; // names of the unavailable nodes that a recovering or pending voter waits for
+    size_t awaited_count;
+};
+
+struct control_voters { // the newest voter list, as one node sees it; zeroed if the fleet has none
+    const struct control_voter *items;
+    size_t count;
+    uint32_t needed;    // size of a majority
+    uint32_t available; // voters that would vote on a new run
+    bool is_pending;    // some online voter cannot use this list yet
+};
+
 struct control_status {
     struct node_id node;
     const char *node_name;
@@ -177,6 +207,7 @@ struct control_status {
     uint64_t repair_bytes; // bytes of the job table sent by anti-entropy since the agent started
     uint64_t rejected;     // number of records and packets rejected since the agent started
     uint32_t records;
+    struct control_voters voters;
 };
 
 enum control_path {       // how this node reaches another; for this node itself, how others reach it
@@ -328,6 +359,10 @@ struct control_why {
     bool has_run;
     uint16_t trigger; // index of the trigger in the job's definition, or 0xffff for a manual run
     const char *trigger_text;
+    // For an at-most-once job: who voted for the last attempt, and its fencing token, or 0 if unknown
+    const char *const *voters;
+    size_t voter_count;
+    uint64_t fence;
 };
 
 enum control_put_outcome {
@@ -429,6 +464,7 @@ struct control_metrics {
     int64_t clock_offset_ms; // offset from the median of the other clocks
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs_owned, running, waiting;
+    uint32_t voters_needed, voters_available; // as in struct control_voters
     uint32_t zones_differing; // time zones in use on which the nodes disagree, or which some lack
     enum member_storage storage;
     // Storage used, its limit, and free disk space; all 0 if not yet measured

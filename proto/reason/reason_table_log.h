@@ -217,6 +217,18 @@
     ROW(FINDING_KEY_POSTDATED, OTHER, \
         "the key of operator {operator} is not valid: it was granted while a clock was far ahead; grant " \
         "it again with `katydid key grant {operator} --expires TIME`") \
+    ROW(FINDING_VOTERS_AT_RISK, OTHER, \
+        "only {available:number} of {count:number} voters can vote (missing: {missing}), so one more failure " \
+        "blocks all at-most-once jobs|; see `katydid voters`") \
+    ROW(FINDING_VOTERS_NO_MAJORITY, OTHER, \
+        "at-most-once jobs are blocked: {available:number} of {count:number} voters can vote (missing: " \
+        "{missing}), which is no majority|; see `katydid voters`") \
+    ROW(FINDING_VOTERS_PENDING, OTHER, \
+        "at-most-once jobs are blocked until a majority of the previous voters confirms the new voter list" \
+        "[; waiting for {missing}]|; see `katydid voters`") \
+    ROW(FINDING_VOTER_REMOVED, OTHER, \
+        "voter {node} is no longer a peer of the fleet, and no other node inherits its vote|; choose the voters " \
+        "again with `katydid voters set`") \
     ROW(FINDING_AUTHORITY_FORK, OTHER, \
         "the root key signed two different authority log entries with the same number; find out who has a " \
         "copy of it") \

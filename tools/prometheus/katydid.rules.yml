@@ -52,6 +52,23 @@ groups:
           summary: "The scraped nodes disagree on which nodes are up (network partition): jobs may run twice"
           next: "katydid members"
 
+      # Both voter rules go by the node that sees the most voters: in a partition, only that side can run the jobs.
+      - alert: KatydidVoterMajorityAtRisk
+        expr: max by (job) (katydid_voters_available - (katydid_voters_needed > 0)) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One more failure of a voter would block all at-most-once jobs"
+          next: "katydid voters"
+
+      - alert: KatydidVoterMajorityLost
+        expr: max by (job) (katydid_voters_available - (katydid_voters_needed > 0)) < 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The voters have no majority, so all at-most-once jobs are blocked"
+          next: "katydid voters"
+
       - alert: KatydidNodeSilent
         expr: >-
           max by (job, node) (katydid_node_answered) == 0

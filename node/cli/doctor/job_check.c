@@ -162,7 +162,7 @@ static void add_duplicates(struct doctor_context *doctor, const struct job_facts
     if (newest) {
         report_add(&doctor->report, &finding,
                    "%s ran more than once for %s, most recently for %s: during a network partition each side "
-                   "runs the job, and a lost run is started again",
+                   "runs the job, and a lost run is started again; --at-most-once prevents both",
                    facts->name, print_count(count, "due time").text,
                    doctor_time(doctor, newest->due_ms).text);
         report_command(&doctor->report, "katydid runs %s --duplicates", facts->name);

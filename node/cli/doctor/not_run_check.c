@@ -56,6 +56,8 @@ static void advise_problem(struct doctor_context *doctor, const struct job_facts
     const char *problem = facts->problem;
     if (reason_code(problem) == REASON_SELF_PAUSED)
         report_command(&doctor->report, "katydid resume %s", facts->name);
+    else if (reason_find(problem, REASON_NO_MAJORITY) || reason_find(problem, REASON_NO_VOTERS))
+        report_command(&doctor->report, "katydid voters");
     else if (reason_find(problem, REASON_OVERDUE_SKIPPED) || reason_find(problem, REASON_OVERDUE_UNCLAIMED) ||
              reason_find(problem, REASON_OVERDUE_JOIN))
         report_command(&doctor->report, "katydid why %s", facts->name);

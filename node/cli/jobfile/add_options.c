@@ -83,6 +83,8 @@ static const char *text_of(const struct command_line *line, const struct job_key
         return resolve_blackout(line, text, arena);
     if (strcmp(option, "shards") == 0)
         return arena_text_format(arena, "shards %s", text);
+    if (strcmp(option, "at-most-once") == 0)
+        return option;
     return row->option.argument ? text : "true";
 }
 
@@ -193,6 +195,8 @@ int add_options_read(const struct command_line *line, const struct job_file_node
         RETURN_IF_ERROR(check_main_option(line, before, line->values[i].option->name));
     if (command_line_has(line, "shards") && command_line_has(line, conflicting))
         return print_usage("--shards and --%s cannot be used together", conflicting);
+    if (command_line_has(line, "at-most-once") && command_line_has(line, "guarantee"))
+        return print_usage("--at-most-once and --guarantee cannot be used together");
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
         if (is_enabled(line, before, key))
             RETURN_IF_ERROR(add_key(line, key, arena, map));

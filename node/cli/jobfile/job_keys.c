@@ -424,6 +424,11 @@ const struct job_key job_keys[] = {
     {"on_lost", NULL, PLAIN(on_lost),
      OPTION("on-lost", "rerun|report", "if a node dies during a run: run it again, or only record it as lost",
             .default_text = "rerun")},
+    {"guarantee", NULL, JOB(WORD, guarantee, DEFINITION_AT_MOST_ONCE),
+     OPTION("guarantee", "at-least-once|at-most-once", "with at-most-once, a run starts only if a majority of "
+            "the voters agrees, and a lost run is never repeated; see `katydid help voters`",
+            .default_text = "at-least-once")},
+    {"guarantee", NULL, TYPE(TEXT, 0), OPTION("at-most-once", NULL, "short for --guarantee at-most-once")},
     {"total_limit", NULL, PLAIN(total_limit_ms),
      OPTION("total-limit", "DUR", "deadline counted from the due time, including all waiting and retries")},
     {"pause_after", NULL, PLAIN(pause_after),

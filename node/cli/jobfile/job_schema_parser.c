@@ -9,6 +9,7 @@
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
+#include "node/ledger/guarantee.h"
 
 enum { KEY_COUNT_MAX = 96 };
 
@@ -176,6 +177,20 @@ static const char *find_conflict(const struct definition *definition)
     return NULL;
 }
 
+static bool check_guarantee(struct job_reading *reading, const struct job_file_node *map)
+{
+    const struct definition *definition = reading->definition;
+    if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
+        return true;
+    const struct reason obstacle = guarantee_find_obstacle(definition);
+    if (obstacle.packed[0])
+        return job_reading_fail(reading, map, "%s", reason_text(obstacle.packed).text);
+    return !job_file_find(map, "on_lost") || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
+           job_reading_fail(reading, map,
+                            "at-most-once cannot be combined with `on_lost: rerun`, because a lost run may "
+                            "have done its work; repeat such a run with `katydid retry`");
+}
+
 static bool check_job(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct definition *definition = reading->definition;
@@ -234,7 +249,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     // The zone does not matter to this job, so store UTC to get the same definition on any machine.
     if (!job->has_zone && !job->needs_zone)
         job->definition.zone = "UTC";
-    is_read = is_read && check_job(&reading, map);
+    is_read = is_read && check_guarantee(&reading, map) && check_job(&reading, map);
     job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;

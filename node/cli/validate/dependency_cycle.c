@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/voter_list.h"
 #include "node/calendar/due_times.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/output/print.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/ledger/guarantee.h"
 #include "proto/base/typo_suggestion.h"
 
 enum { GUESS_COUNT_MAX = 256 }; // at most this many job names are compared to suggest a fix for a typo
@@ -53,6 +55,14 @@ static struct cycle_job *find_or_add(struct cycle *cycle, const char *name)
     return job;
 }
 
+static const char *find_undated_kind(const struct definition *definition)
+{
+    const char *kind = NULL;
+    for (size_t i = 0; !kind && i < definition->trigger_count; i++)
+        kind = guarantee_undated_kind(&definition->triggers[i]);
+    return kind;
+}
+
 void cycle_add(struct cycle *cycle, const struct definition *definition)
 {
     char name[NAME_JOB_SIZE];
@@ -60,6 +70,9 @@ void cycle_add(struct cycle *cycle, const struct definition *definition)
     struct cycle_job *job = find_or_add(cycle, name);
     buffer_clear(&job->patterns);
     job->is_hook = upstream_is_hook(definition);
+    job->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
+    job->is_stored = false;
+    job->undated_kind = find_undated_kind(definition);
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
@@ -160,14 +173,41 @@ bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYC
     return false;
 }
 
-bool cycle_has_upstream(const struct definition *definition)
+// Returns true if the command changes a job on the path of the last search from `start` to `upstream`.
+static bool is_path_changed(const struct cycle_job *start, const struct cycle_job *upstream)
 {
-    return due_count_kind(definition, DEFINITION_AFTER) > 0;
+    while (upstream != start && upstream->is_stored)
+        upstream = upstream->back;
+    return !upstream->is_stored;
+}
+
+int cycle_check_guarantees(struct cycle *cycle)
+{
+    char path[CYCLE_TEXT_SIZE];
+    for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));) {
+        if (!job->is_at_most_once || cycle_find(cycle, job->name, path))
+            continue;
+        // A search that finds no cycle has queued every upstream job.
+        for (const struct cycle_job *upstream = job->queued; upstream; upstream = upstream->queued)
+            if (upstream->undated_kind && is_path_changed(job, upstream))
+                return print_failure("at-most-once job %s cannot depend on %s, whose %s trigger has no time "
+                                     "that all nodes agree on; let that job emit an event instead",
+                                     name_short_job(job->name), name_short_job(upstream->name),
+                                     upstream->undated_kind);
+    }
+    return COMMAND_DONE;
+}
+
+bool cycle_needs_table(const struct session *session, const struct definition *definition)
+{
+    return due_count_kind(definition, DEFINITION_AFTER) > 0 ||
+           (find_undated_kind(definition) && voter_list_current(&session->trust.log).count);
 }
 
 static int add_view(void *context, const struct job_view *view)
 {
     cycle_add(context, &view->signed_.definition);
+    find_or_add(context, view->job)->is_stored = true;
     return COMMAND_DONE;
 }
 
@@ -205,7 +245,7 @@ int cycle_check(struct session *session, const struct definition *definition)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
     char name[NAME_JOB_SIZE], path[CYCLE_TEXT_SIZE];
-    if (!cycle_has_upstream(definition))
+    if (!cycle_needs_table(session, definition))
         return COMMAND_DONE;
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(cycle_add_table(&cycle, session));
@@ -213,5 +253,5 @@ int cycle_check(struct session *session, const struct definition *definition)
     if (cycle_find(&cycle, name, path))
         return cycle_refuse(name, path);
     cycle_notice_missing(&cycle, name);
-    return COMMAND_DONE;
+    return cycle_check_guarantees(&cycle);
 }

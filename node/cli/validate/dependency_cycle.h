@@ -18,6 +18,9 @@ struct cycle_job {
     // Owned; name patterns of the jobs that this job depends on, as consecutive C strings
     struct buffer patterns;
     bool is_hook;
+    bool is_at_most_once;
+    bool is_stored;           // the job comes from the agent's table, and the command does not change it
+    const char *undated_kind; // a trigger whose runs have no date (node/ledger/guarantee.h), or NULL
     uint64_t search;          // number of the last search that visited this job
     struct cycle_job *back;   // the job from which the last cycle search reached this one
     struct cycle_job *queued; // next job in the queue of the breadth-first cycle search
@@ -39,8 +42,11 @@ bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_S
 // Finds the first job, in name order, that is part of a dependency cycle. Returns false if there is none.
 bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_SIZE]);
 
-// Returns true if the job depends on another job.
-bool cycle_has_upstream(const struct definition *definition);
+// Fails if the command would make an at-most-once job depend, directly or not, on a job whose runs have no
+// date. Returns a command_status.
+int cycle_check_guarantees(struct cycle *cycle) WARN_UNUSED;
+// Returns true if the job has to be checked against the other jobs of the fleet.
+bool cycle_needs_table(const struct session *session, const struct definition *definition);
 // Adds all jobs in the agent's job table to the graph. Returns a command_status and prints errors to stderr.
 int cycle_add_table(struct cycle *cycle, struct session *session) WARN_UNUSED;
 // Rejects the definition if it would form a dependency cycle with the agent's jobs. Returns a command_status.

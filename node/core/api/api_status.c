@@ -11,6 +11,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/membership/voter_view.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
@@ -91,6 +92,7 @@ static void mark_silent(struct api *api, struct answer *answer, uint64_t since_m
 void api_status_done(struct api *api, struct answer *answer)
 {
     struct problems problems;
+    struct voter_view view;
     char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
     const char *listen[LIMIT_ADDRESS_COUNT_MAX];
     for (size_t i = 0; i < api->self->address_count; i++) {
@@ -99,6 +101,7 @@ void api_status_done(struct api *api, struct answer *answer)
     }
     mark_silent(api, answer, answer->asked_ms);
     problems_find(api, answer->asked_ms, answer->health_query, &problems);
+    voter_view_get(api->fleet, &view);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
     reply.is.status = (struct control_status){
@@ -138,6 +141,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .rejected = api->self->rejected,
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
+        .voters = view.voters,
     };
     // Hashing the job table is slow, so skip it if the client asked only for local status, as CLI commands do
     // before they sign a change.

@@ -297,6 +297,45 @@ static bool is_pruned(const struct answer *answer, const struct job *job, const 
     return why->due_ms <= answer->history_end.deleted_ms && (why->is_due || !is_calendar_known);
 }
 
+struct voter_names {
+    struct reason_text text;
+    const char *items[LIMIT_VOTER_COUNT_MAX];
+};
+
+static void add_voter(struct control_why *why, struct voter_names *names, const char *name)
+{
+    for (size_t i = 0; i < why->voter_count; i++)
+        if (strcmp(names->items[i], name) == 0)
+            return;
+    if (why->voter_count < COUNT_OF(names->items) && name_is_valid(bytes_of_text(name)))
+        names->items[why->voter_count++] = name;
+}
+
+// Finds who voted for the attempt in `row`. The result says so; without one, the voters' event logs do.
+static void find_voters(const struct api *api, const struct answer *answer, const struct control_run *row,
+                        struct voter_names *names, struct control_why *why)
+{
+    const char *clause = reason_find(row->reason, REASON_VOTED);
+    clause = clause ? clause : reason_find(row->reason, REASON_VOTES_TAKEN);
+    names->text = reason_string(clause, "voters");
+    why->voters = names->items;
+    why->fence = (uint64_t)MAX_OF(reason_number(clause, "fence"), 0);
+    for (char *name = names->text.text, *next; *name; name = next) {
+        char *end = name + strcspn(name, ",");
+        next = end + strspn(end, ", ");
+        *end = 0;
+        add_voter(why, names, name);
+    }
+    for (size_t i = 0; !clause && i < answer->line_count; i++) {
+        const char *entry = answer->lines[i].what;
+        if (reason_code(entry) != REASON_LOG_VOTED || reason_number(entry, "attempt") != row->attempt ||
+            strcmp(reason_string(entry, "node").text, row->node) != 0)
+            continue;
+        why->fence = (uint64_t)MAX_OF(reason_number(entry, "fence"), 0);
+        add_voter(why, names, fleet_node_name(api->fleet, &answer->lines[i].node));
+    }
+}
+
 static void reply_why(struct api *api, struct answer *answer, const struct history_item *due)
 {
     struct job *job = jobs_find(api->jobs, answer->job);
@@ -305,6 +344,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct reason blackout = {0};
     struct api_row_texts texts;
     struct reason absence;
+    struct voter_names voters;
     *why = nearest_due(job, answer->at_ms);
     why->job = answer->job;
     why->due_ms = answer->at_ms;
@@ -323,6 +363,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->has_run = row.has_run;
         why->trigger = row.trigger;
         why->trigger_text = row.trigger_text;
+        find_voters(api, answer, &row, &voters, why);
         const struct history_run *named = NULL;
         if (due->is_derived && answer->run_prefix[0] && api_find_run(answer, &named)) {
             why->run = named->run; // a run on every node has no id but those of its tasks

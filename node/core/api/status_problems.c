@@ -15,6 +15,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/membership/voter_view.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
@@ -437,6 +438,8 @@ static bool has_next_step(const char *problem)
                                              REASON_GROUP_BLOCKED,
                                              REASON_FAILED_ON_OFFLINE_NODE,
                                              REASON_HEALTH_REPORTS_DROPPED,
+                                             REASON_NO_MAJORITY,
+                                             REASON_NO_VOTERS,
                                              REASON_NO_PEER_ONLINE,
                                              REASON_SECRET_NOT_SEALED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
@@ -597,6 +600,34 @@ static void find_clock_behind(const struct api *api, struct found *found)
                     reason_make(REASON_FINDING_CLOCK_WENT_BACK, until_ms));
 }
 
+// Returns false for a fleet that has no at-most-once job and has become too small for a voter list. Its list
+// can be neither repaired nor deleted, so a warning would never end.
+static bool needs_voters(const struct api *api)
+{
+    size_t peer_count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        peer_count += !node->is_worker && fleet_state_of(api->fleet, &node->id) != FLEET_LEFT;
+    bool is_needed = peer_count >= 3;
+    for (size_t i = 0; !is_needed && i < api->jobs->count; i++)
+        is_needed = api->jobs->items[i]->row && api->jobs->items[i]->spec.is_at_most_once;
+    return is_needed;
+}
+
+static void check_voters(const struct api *api, struct found *found)
+{
+    struct voter_view view;
+    voter_view_get(api->fleet, &view);
+    if (view.voters.available == view.voters.count || !needs_voters(api))
+        return;
+    const struct reason finding = voter_view_check(&view.voters);
+    if (finding.packed[0])
+        add_problem(found, about(CONTROL_OF_FLEET, ""), finding);
+    for (size_t i = 0; i < view.voters.count; i++)
+        if (view.items[i].state >= CONTROL_VOTER_WORKER)
+            add_problem(found, about(CONTROL_OF_FLEET, ""),
+                        reason_make(REASON_FINDING_VOTER_REMOVED, view.items[i].name));
+}
+
 void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
 {
     struct found found = {.problems = ret};
@@ -605,6 +636,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
         return;
     find_own(api, &found);
     find_clock_behind(api, &found);
+    check_voters(api, &found);
     find_dead(api, &found);
     find_unanswered(api, since_ms, &found);
     find_degraded(api, &found);

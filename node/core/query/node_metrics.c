@@ -9,6 +9,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/membership/voter_view.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
@@ -59,6 +60,8 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
     const struct queue *queue = &ingest->jobs->queue;
     struct control_status status = {0};
     uint32_t owned_count = 0;
+    struct voter_view view;
+    voter_view_get(ingest->fleet, &view);
     fleet_count_members(ingest->fleet, &status);
     for (size_t i = 0; i < ingest->jobs->count; i++)
         owned_count += ingest->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
@@ -70,6 +73,8 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
                                     .members_suspect = status.members_suspect,
                                     .members_dead = status.members_dead,
                                     .jobs_owned = owned_count,
+                                    .voters_needed = view.voters.needed,
+                                    .voters_available = view.voters.available,
                                     .zones_differing = (uint32_t)self->zones.differing_count,
                                     .running = (uint32_t)(queue->running_count + queue->frozen_count),
                                     .waiting = (uint32_t)(queue->waiting_count + queue->gated.count),

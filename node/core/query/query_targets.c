@@ -3,6 +3,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
+#include "crdt/voter_list.h"
 #include "gossip/gossip.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -183,9 +184,13 @@ static bool is_metered(const struct ingest *ingest, const struct node_id *id)
     return fleet_profile(ingest->fleet, id) == PROFILE_METERED;
 }
 
-// Asks the nodes that wrote the records which the request has collected. An event log is not replicated.
-static void ask_writers(struct ingest *ingest, struct answer *answer)
+// Asks the nodes that wrote the records which the request has collected, and the voters if the job needs
+// them. An event log is not replicated.
+static void ask_writers(struct ingest *ingest, struct answer *answer, const struct job *job)
 {
+    const struct voter_list voters = voter_list_current(&ingest->self->authority);
+    for (size_t i = 0; job->spec.is_at_most_once && i < voters.count; i++)
+        (void)ask(ingest, answer, &voters.nodes[i]);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         (void)ask(ingest, answer, &due->skipped_by);
@@ -211,7 +216,7 @@ static void ask_without_referral(struct ingest *ingest, struct answer *answer, c
             (void)ask(ingest, answer, &node->id);
     }
     if (answer->targets.type == MESSAGE_QUERY_EVENT_LOG)
-        ask_writers(ingest, answer);
+        ask_writers(ingest, answer, job);
 }
 
 // A replica that counts runs relies on its own disk and its own referrals.

@@ -75,6 +75,8 @@ static void describe_definition(struct object out, const struct definition *defi
     object_text_or_null(out, "node", definition->node);
     object_texts(out, "not_node", definition->not_nodes, definition->not_node_count);
     object_text_or_null(out, "prefer", definition->prefer);
+    object_text(out, "guarantee",
+                definition->guarantee == DEFINITION_AT_MOST_ONCE ? "at-most-once" : "at-least-once");
     object_bool(out, "workers", definition_allows_workers(definition));
     object_text(out, "spread", job_text_spread(definition).text);
     const struct object rolling = object_child_if(out, "rolling", spread->kind == SPREAD_ROLLING);

@@ -5,6 +5,9 @@
 // JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
 const char *const reply_json_member_roles[] = {"peer", "worker"};
+const char *const reply_json_voter_states[] = {"ready",           "recovering",   "pending",
+                                               "clock_untrusted", "cannot_store", "offline",
+                                               "worker",          "left",         "expelled"};
 static const char *const PROFILES[PROFILE_COUNT] = {"lan", "wan", "metered"};
 static const char *const PATHS[] = {"unknown", "direct", "outbound_only", "relayed", "unreachable"};
 static const char *const CONFINEMENTS[] = {"no", "partly", "full"};
@@ -24,6 +27,25 @@ static void describe_finding(struct object out, const void *item)
     object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->topic);
     object_job(out, "subject", finding->subject);
     object_reason(out, "text", finding->text);
+}
+
+static void describe_voter(struct object out, const void *item)
+{
+    const struct control_voter *voter = item;
+    object_id(out, "id", &voter->node, sizeof voter->node);
+    object_text(out, "name", voter->name);
+    object_enum(out, "state", OBJECT_WORDS(reply_json_voter_states), voter->state);
+    object_bool(out, "available", voter->state < CONTROL_VOTER_PENDING);
+    object_texts(out, "waiting_for", voter->awaited, voter->awaited_count);
+}
+
+static void describe_voters(struct object out, const void *item)
+{
+    const struct control_voters *voters = item;
+    object_list(out, "items", OBJECT_ARRAY(voters->items, voters->count), describe_voter);
+    object_count(out, "needed", voters->needed);
+    object_count(out, "available", voters->available);
+    object_bool(out, "pending", voters->is_pending);
 }
 
 static void describe_status(struct object out, const void *item)
@@ -69,6 +91,7 @@ static void describe_status(struct object out, const void *item)
     object_count(out, "records", status->records);
     object_count(out, "repair_bytes", status->repair_bytes);
     object_count(out, "rejected", status->rejected);
+    describe_voters(object_child_if(out, "voters", true), &status->voters);
     object_reasons(out, "problems", status->problems, status->problem_count);
     object_list(out, "findings", OBJECT_ARRAY(status->findings, status->finding_count), describe_finding);
 }
@@ -219,6 +242,8 @@ static void describe_why(struct object out, const void *item)
     object_text_or_null(out, "node", why->node);
     object_id(out, "run", why->has_run ? &why->run : NULL, sizeof why->run);
     describe_trigger(out, why->is_due, why->trigger, why->trigger_text);
+    object_texts(out, "voters", why->voters, why->voter_count);
+    object_count_if(out, "fence", why->fence > 0, why->fence);
     object_placeholder(out, "parts", "run");
     object_placeholder(out, "story", "story");
 }
@@ -321,6 +346,8 @@ static void describe_metrics(struct object out, const void *item)
     object_count(out, "members_suspect", metrics->members_suspect);
     object_count(out, "members_dead", metrics->members_dead);
     object_count(out, "zones_differing", metrics->zones_differing);
+    object_count(out, "voters_needed", metrics->voters_needed);
+    object_count(out, "voters_available", metrics->voters_available);
     object_count(out, "jobs_owned", metrics->jobs_owned);
     object_count(out, "running", metrics->running);
     object_count(out, "waiting", metrics->waiting);
@@ -427,6 +454,11 @@ json_t *reply_json(const struct control_reply *reply, const char *only)
 json_t *reply_json_run(const struct control_run *run)
 {
     return object_build(describe_run, run, NULL);
+}
+
+json_t *reply_json_voters(const struct control_voters *voters)
+{
+    return object_build(describe_voters, voters, NULL);
 }
 
 json_t *reply_json_entry(const struct control_queue_entry *run)

@@ -11,6 +11,7 @@
 
 extern const char *const reply_json_member_states[CONTROL_UNCONFIRMED + 1]; // indexed by enum control_state
 extern const char *const reply_json_member_roles[2]; // indexed by control_member.is_worker
+extern const char *const reply_json_voter_states[CONTROL_VOTER_EXPELLED + 1];
 
 // Returns the JSON name of a kind of reply, such as "run", "member" or "end".
 const char *reply_json_name(enum control_reply_kind kind);
@@ -20,6 +21,7 @@ json_t *reply_json_schema(enum control_reply_kind kind);
 // is ignored for CONTROL_REPLY_END.
 json_t *reply_json(const struct control_reply *reply, const char *only);
 json_t *reply_json_run(const struct control_run *run);
+json_t *reply_json_voters(const struct control_voters *voters);
 json_t *reply_json_entry(const struct control_queue_entry *run); // null for NULL
 
 // Adds `child` to `parent`, the object of an earlier reply, if it belongs there: the tasks of a fan-out run

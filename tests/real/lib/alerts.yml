@@ -45,6 +45,20 @@ tests:
           - {labels: '{alertname="KatydidNodeSilent",node="silent"}', value: 1}
           - {labels: '{alertname="KatydidFleetSplit"}', value: 1}
 
+  - name: three voters fail one by one, while one node is cut off and another fleet has no voters
+    interval: 5m
+    input_series:
+      - {series: 'katydid_voters_needed{job="katydid",instance="a",node="a"}', values: 2x9}
+      - {series: 'katydid_voters_available{job="katydid",instance="a",node="a"}', values: 3x3 2x3 1x1}
+      - {series: 'katydid_voters_needed{job="katydid",instance="b",node="cut"}', values: 2x9}
+      - {series: 'katydid_voters_available{job="katydid",instance="b",node="cut"}', values: 0x9}
+      - {series: 'katydid_voters_needed{job="katydid-lab",instance="c",node="c"}', values: 0x9}
+      - {series: 'katydid_voters_available{job="katydid-lab",instance="c",node="c"}', values: 0x9}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 15m, exp_samples: []}
+      - {expr: *firing, eval_time: 35m, exp_samples: [{labels: '{alertname="KatydidVoterMajorityAtRisk"}', value: 1}]}
+      - {expr: *firing, eval_time: 45m, exp_samples: [{labels: '{alertname="KatydidVoterMajorityLost"}', value: 1}]}
+
   - name: a dead node raises one alert for all its jobs, and a job that stays failing after its return raises its own
     interval: 5m
     input_series:

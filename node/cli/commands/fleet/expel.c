@@ -10,6 +10,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
@@ -147,5 +148,6 @@ int commands_expel(const struct command_line *line)
         print_document(&expelling);
     else
         print_screen(&expelling);
+    voter_advice_notice_removal(&session, &node->id, node->name);
     return COMMAND_DONE;
 }

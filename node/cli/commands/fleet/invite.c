@@ -16,6 +16,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 #include "node/os/socket_address.h"
 #include "proto/peer/invite_token.h"
@@ -113,6 +114,10 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
         return print_failure(
             "%s admitted too many nodes to be expelled by an invite; run `katydid expel %s` first",
             node->name, node->name);
+    if (voter_advice_is_voter(&inviting->session, &node->id))
+        print_notice("%s is a voter, and its replacement does not inherit the vote; once that node is "
+                     "online, run `katydid voters set` again",
+                     node->name);
     return notice_secrets(&inviting->session, node);
 }
 

@@ -191,6 +191,20 @@ static int notify_fleet(struct client *client, bool is_erased)
     return client_end(client);
 }
 
+static bool is_voter(struct client *client)
+{
+    struct control_reply reply;
+    const struct control_status *status = &reply.is.status;
+    if (!client_find(client, &(struct control_request){.kind = CONTROL_STATUS, .local = true},
+                     CONTROL_REPLY_STATUS, &reply) ||
+        status->is_clone)
+        return false;
+    for (size_t i = 0; i < status->voters.count; i++)
+        if (node_id_equal(&status->voters.items[i].node, &status->node))
+            return true;
+    return false;
+}
+
 // Notifies the fleet, stops the agent and records that the node has left. Also erases the directory if
 // `is_erased`. Prints errors to stderr and returns a command_status.
 static int leave(const struct command_line *line, const char *directory, bool is_erased)
@@ -201,7 +215,11 @@ static int leave(const struct command_line *line, const char *directory, bool is
         return print_failure("this node has already left its fleet; use --erase to delete its directory");
     if (!had_left) {
         RETURN_IF_ERROR(client_open(line, &client));
+        const bool was_voter = is_voter(&client);
         RETURN_IF_ERROR(notify_fleet(&client, is_erased));
+        if (was_voter)
+            print_notice("this node was a voter for at-most-once jobs, and no node inherits its vote; "
+                         "`katydid voters` on another node shows how to replace it");
     }
     return wait_for_exit(directory, is_erased);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/voter_list.h"
 #include "node/cli/client/backup_inventory.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
@@ -148,7 +149,8 @@ static int check_seen(const struct restoring *restoring)
         return print_failure("the keys in %s belong to another fleet; choose another directory with --keys",
                              trust->keys);
     if (!authority_log_has(&trust->log, seen.number, &seen.id))
-        return print_failure("keys were granted or revoked after this backup, and restoring would undo that: "
+        return print_failure("keys were granted or revoked, or voters changed, after this backup, and "
+                             "restoring would undo that: "
                              "use a newer backup, or remove %s/seen",
                              trust->keys);
     return COMMAND_DONE;
@@ -405,6 +407,9 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
                    KEYSTORE_OPERATOR_FILE);
     if (restoring->inventory.secrets)
         print_line("secrets    not sealed to this node yet; once the agent runs: katydid secret sync");
+    if (voter_list_current(&restoring->session.trust.log).count)
+        print_line("voters     a backup holds no votes, so this node is no voter; once the agent runs: "
+                   "katydid voters");
     print_missing(missing);
     if (advice)
         print_line("next       %s", advice);

@@ -44,6 +44,10 @@ static const struct advice {
     {REASON_FINDING_KEY_EXPIRED, "key", "katydid key list", false},
     {REASON_FINDING_KEY_POSTDATED, "key", "katydid key list", false},
     {REASON_FINDING_AUTHORITY_FORK, "key", "katydid key list", false},
+    {REASON_FINDING_VOTERS_AT_RISK, "voters", "katydid voters", false},
+    {REASON_FINDING_VOTERS_NO_MAJORITY, "voters", "katydid voters", false},
+    {REASON_FINDING_VOTERS_PENDING, "voters", "katydid voters", false},
+    {REASON_FINDING_VOTER_REMOVED, "voters", "katydid voters", false},
     {REASON_NONE, "node", "katydid members", false}, // default for all other reason codes
 };
 

@@ -23,6 +23,7 @@
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 
 enum {
@@ -109,6 +110,8 @@ static void print_added(const struct command_line *line, const struct job_schema
                    definition->where.items[i].value);
     if (fanout[0])
         print_line("runs  %s", fanout);
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        print_line("runs  at most once, and only if a majority of the voters agrees");
     print_joins(definition);
     if (definition->rate && !command_line_has(line, "rate"))
         print_line("rate  at most %u runs an hour, to keep up with its upstream jobs (--rate)",
@@ -145,8 +148,10 @@ static void warn_preflight(const struct command_line *line, struct session *sess
     CLEANUP(warnings_deinit) struct warnings warnings = {0};
     size_t node_count = warnings_check_local(&warnings, session, definition);
     warnings_check_remote(&warnings, session, definition);
-    if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
-        print_line("note  if the network splits, each side runs the job; --node prevents that");
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        voter_advice_notice_risk(&session->client);
+    else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
+        print_line("note  each side of a network partition runs the job; --at-most-once prevents that");
     session_notice_problem(session, name);
 }
 
@@ -168,6 +173,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(join_key_choose(job, 1, &session, arena));
     RETURN_IF_ERROR(default_rate_choose(job, 1, &session));
     RETURN_IF_ERROR(cycle_check(&session, definition));
+    RETURN_IF_ERROR(voter_advice_check_job(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
     const struct active_runs active =
         session.view.dead_incarnation ? active_runs_fetch(&session.client, name) : (struct active_runs){0};

@@ -23,6 +23,7 @@
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
@@ -269,10 +270,10 @@ static int check_cycles(struct plan *plan)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
     char chain[CYCLE_TEXT_SIZE];
-    bool has_upstream = false;
+    bool needs_table = false;
     for (size_t i = 0; i < plan->set.job_count; i++)
-        has_upstream |= cycle_has_upstream(&plan->set.jobs[i].definition);
-    if (!has_upstream)
+        needs_table |= cycle_needs_table(&plan->session, &plan->set.jobs[i].definition);
+    if (!needs_table)
         return COMMAND_DONE;
     int status = cycle_add_table(&cycle, &plan->session);
     for (size_t i = 0; i < plan->set.job_count; i++)
@@ -285,7 +286,7 @@ static int check_cycles(struct plan *plan)
             status = cycle_refuse(plan->steps[i].job, chain);
         else if (plan->steps[i].kind != STEP_UNCHANGED || plan->totals[STEP_PRUNED])
             cycle_notice_missing(&cycle, plan->steps[i].job);
-    return status;
+    return status == COMMAND_DONE ? cycle_check_guarantees(&cycle) : status;
 }
 
 static int check_nodes(struct plan *plan)
@@ -295,6 +296,7 @@ static int check_nodes(struct plan *plan)
         if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
+        RETURN_IF_ERROR(voter_advice_check_job(&plan->session, definition));
         RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &warnings.nodes));
         warnings_check_local(&warnings, &plan->session, definition);
     }

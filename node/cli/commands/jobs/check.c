@@ -321,7 +321,7 @@ static int check_cycles(const struct job_set *set)
     const char *job;
     for (size_t i = 0; i < set->job_count; i++)
         cycle_add(&cycle, &set->jobs[i].definition);
-    return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : COMMAND_DONE;
+    return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : cycle_check_guarantees(&cycle);
 }
 
 // Warns of secrets that the fleet cannot supply, if an agent runs here. Returns true if there was a warning.

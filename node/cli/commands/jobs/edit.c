@@ -26,6 +26,7 @@
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 
 struct editing {
@@ -162,6 +163,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 static int check_fleet(struct session *session, const struct definition *definition)
 {
     RETURN_IF_ERROR(cycle_check(session, definition));
+    RETURN_IF_ERROR(voter_advice_check_job(session, definition));
     return demand_check(session, definition);
 }
 
