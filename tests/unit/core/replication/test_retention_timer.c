@@ -51,9 +51,21 @@ static void history_of_deleted_job_is_removed_after_thirty_days(void **state)
     assert_int_equal(effect->is.write.before_ms, SUPPORT_WALL_MS + DAY_MS);
 }
 
+static void limit_of_the_agent_shortens_but_never_extends_retention(void **state)
+{
+    (void)state;
+    const struct definition definition = support_definition("backup");
+    (void)support_core_job(core, &definition);
+    core->self.retention.keep_ms = 2 * DAY_MS;
+    assert_int_equal(trim_after(3 * DAY_MS)->is.write.before_ms, SUPPORT_WALL_MS + DAY_MS);
+    core->self.retention.keep_ms = 90 * DAY_MS;
+    assert_int_equal(trim_after(28 * DAY_MS)->is.write.before_ms, SUPPORT_WALL_MS + DAY_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SUPPORT_CORE_TEST(limit_of_the_agent_shortens_but_never_extends_retention),
         SUPPORT_CORE_TEST(every_job_is_trimmed_within_ten_minutes),
         SUPPORT_CORE_TEST(history_of_deleted_job_is_removed_after_thirty_days),
     };
