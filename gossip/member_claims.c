@@ -102,6 +102,7 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     node->storage = alive->storage;
     node->stall = alive->stall;
     node->voter = alive->voter;
+    node->authority_number = alive->authority_number;
     node->features = alive->features;
     memcpy(node->version, alive->version, sizeof node->version);
     memcpy(node->zone_data, alive->zone_data, sizeof node->zone_data);

@@ -76,6 +76,7 @@ struct members_node {
     enum member_storage storage;
     enum member_stall stall;
     struct member_voter voter;
+    uint64_t authority_number; // length of its authority log when it announced that
     char version[NAME_SIZE];
     struct features features;
     char zone_data[MEMBER_ZONE_DATA_SIZE]; // version of the time zone database, or "" if unknown

@@ -27,6 +27,7 @@
 #include "node/core/run/ledger_flush.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/run_events.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
@@ -61,6 +62,7 @@ static void boot(struct core *core, const struct event_boot *boot)
     self->generation = self->announced = boot->generation;
     core->fleet.clone.active_ms = core->self.now_ms;
     self->booted_ms = core->self.now_ms;
+    core->voter.recovery.started_ns = self->boottime_ns;
     self->address_count = MIN_OF(boot->address_count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     for (size_t i = 0; i < self->address_count; i++)
         self->addresses[i] = boot->addresses[i];
@@ -115,6 +117,8 @@ static void load_row(struct core *core, const struct event_row *row)
         contact_history_load(&core->fleet, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, OPEN_META_PREFIX, strlen(OPEN_META_PREFIX)) == 0)
         open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
+        voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, STORED_JOINS_META) == 0)
         stored_joins_load(&core->sources.stored_joins, row->is.meta.value);
 }
@@ -234,6 +238,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_PREFLIGHT:
         peer_query_preflight_done(&core->ingest, frame);
         return;
+    case FRAME_BALLOT:
+        vote_wait_on_ballot(&core->schedule, frame);
+        return;
     case FRAME_STARTED:
     case FRAME_DENIED:
     case FRAME_ENDED:
@@ -254,7 +261,6 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_FILE_SETTLED:
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
-    case FRAME_BALLOT:
     case FRAME_VOTES:
     case FRAME_KIND_COUNT:
         return; // these frames are sent to the runner, never by it
@@ -440,6 +446,8 @@ static void tick(struct core *core)
         return;
     if (!core->self.effort.is_brief)
         core->has_jobs_due = schedule_run_due(&core->schedule);
+    voter_tick(&core->voter);
+    vote_wait_tick(&core->schedule);
     run_events_tick(&core->schedule);
     coalesce_tick(&core->runs);
     peer_reply_tick(&core->api);

@@ -51,6 +51,8 @@ static void connect(struct core *core)
     core->api.ingest = &core->ingest;
     groups_init(&core->groups, &core->net, &core->jobs);
     core->schedule.permits = &core->groups.permits;
+    voter_init(&core->voter, &core->net, &core->jobs);
+    core->schedule.voter = &core->voter;
 }
 
 struct core *core_new(void)
@@ -94,6 +96,7 @@ void core_free(struct core *core)
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
+    voter_deinit(&core->voter);
     retired_deinit(&core->ingest.retired);
     departed_deinit(&core->ingest.departed);
     held_deinit(&core->ingest.held);

@@ -18,6 +18,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/voting/voter.h"
 
 struct core {
     struct self self;
@@ -25,6 +26,7 @@ struct core {
     struct net net;
     struct jobs jobs;
     struct groups groups;
+    struct voter voter;
     struct ledger ledger;
     struct answers answers;
     struct trigger_sources sources;

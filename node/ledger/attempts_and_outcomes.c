@@ -1,5 +1,6 @@
 #include "node/ledger/attempts_and_outcomes.h"
 
+#include "node/ledger/failure_receipts.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
@@ -17,6 +18,7 @@ void attempts_deinit(struct attempt_table *table)
         free(table->items[i].attempts);
     free(table->items);
     free(table->evicted);
+    receipts_free(table->receipts);
     *table = (struct attempt_table){0};
 }
 
@@ -151,6 +153,7 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     assert(claim->count <= 1 || claim->step_ms > 0);
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
     struct row_run run;
+    receipts_add(&table->receipts, &claim->occurrence, claim->attempt - 1, &claim->receipt);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
         if (!due->earliest_claim_ms || claim->at_ms < due->earliest_claim_ms)
@@ -189,6 +192,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
 {
     const struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = *signer, .is.result = *result};
     struct row_run run;
+    receipts_add(&table->receipts, &result->occurrence, result->attempt, &result->receipt);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &result->occurrence, run.due_ms);
         if (ledger_root_is_zero(&due->root))

@@ -28,7 +28,8 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
     if (definition->retry_since && ended_ms < stamp_wall_ms(definition->retry_since))
         return false;
     if (status == LEDGER_LOST)
-        return definition->on_lost == DEFINITION_ON_LOST_RERUN && attempt < retry_attempts_max(definition);
+        return definition->on_lost == DEFINITION_ON_LOST_RERUN &&
+               definition->guarantee != DEFINITION_AT_MOST_ONCE && attempt < retry_attempts_max(definition);
     // Retry a run of an alert job that one node's runner refused to start, because another node's runner may
     // allow it.
     bool is_denied_alert = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&

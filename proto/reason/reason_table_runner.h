@@ -16,7 +16,6 @@
     ROW(DEFINITION_PAUSED, OTHER, "{job} is paused") \
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
     ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
-    ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
     ROW(SECRET_UNKNOWN, OTHER, "there is no secret {secret}; store it with `katydid secret set {name}`") \
     ROW(SECRET_NOT_SEALED, OTHER, \

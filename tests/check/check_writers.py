@@ -30,6 +30,7 @@ WRITERS = {
     "job.suspension": ["node/core/scheduler/suspension_skips.c"],
     "job.breaker": ["node/core/scheduler/self_pause.c"],
     "job.path_warning": ["node/core/scheduler/path_warning.c"],
+    "job.vote_problem": ["node/core/scheduler/vote_wait.c"],
     "job.open": ["node/core/job/open_occurrences.c"],
     "job.evidence": ["node/core/job/evidence.c"],
     "job_spec": ["node/core/ingest/job_compile.c"],

@@ -13,6 +13,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -74,7 +75,7 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
 }
 
 // Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
-// channel, or a run that downstream jobs wait for. No other node can know
+// channel, a run that lacks a majority, or a run that downstream jobs wait for. No other node can know
 // that, so this one reports the problem whether or not it owns the job. Returns its wall time, or 0 if there
 // is none.
 static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
@@ -83,6 +84,11 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
     if (job->health.is_channel && full_ms) {
         *ret = reason_make(REASON_HEALTH_REPORTS_DROPPED, (uint32_t)HEALTH_REPORT_COUNT_MAX);
         return full_ms;
+    }
+    const int64_t blocked_ms = vote_wait_since_ms(schedule, job);
+    if (blocked_ms && schedule->self->wall_ms - blocked_ms >= VOTE_WAIT_REPORT_MS) {
+        reason_append(ret, job->vote_problem);
+        return blocked_ms;
     }
     return summaries_find_problem(schedule->sources, job, ret);
 }

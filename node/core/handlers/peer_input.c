@@ -24,6 +24,7 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/replication.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/link_monitor.h"
@@ -242,8 +243,11 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
         return health_report_received(&core->schedule, from, (enum message_type)type, body);
+    case MESSAGE_VOTE:
+        return vote_wait_on_reply(&core->schedule, from, body);
     default:
-        return route_query(core, from, type, body);
+        return vote_message_is(type) ? voter_receive(&core->voter, from, (enum message_type)type, body)
+                                     : route_query(core, from, type, body);
     }
 }
 
@@ -254,7 +258,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
 static bool is_request(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
-           type == MESSAGE_MEMBERS_WANT || message_is_query(type) || !message_is_known(type);
+           type == MESSAGE_MEMBERS_WANT || type == MESSAGE_VOTE_COPY_WANT || message_is_query(type) ||
+           !message_is_known(type);
 }
 
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)

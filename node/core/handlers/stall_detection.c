@@ -47,7 +47,8 @@ static bool check_runner(struct core *core)
     bool is_pending = false;
     for (size_t i = 0; i < core->runs.count && !is_pending; i++) {
         const struct run *run = core->runs.items[i];
-        is_pending = run->state == RUN_STARTING && !run->is_frozen && run->key.due_ms <= core->self.wall_ms;
+        is_pending = run->state == RUN_STARTING && !run->is_frozen && !(run->round && run->is_refused) &&
+                     run->key.due_ms <= core->self.wall_ms;
     }
     state->start_wait_s += is_pending;
     return is_pending && state->start_wait_s >= STALL_PENDING_MS / 1000;

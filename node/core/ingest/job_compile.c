@@ -40,6 +40,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/guarantee.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
@@ -207,16 +208,16 @@ static void check_runnable(const struct ingest *ingest, struct job *job)
         deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, feature).packed);
     else if (cannot_be_counted(definition))
         deny(job, reason_make(REASON_COUNT_WITHOUT_SCHEDULE).packed);
-    else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
-        deny(job, reason_make(REASON_AT_MOST_ONCE_UNSUPPORTED).packed);
+    else if (guarantee_find_obstacle(definition).packed[0])
+        deny(job, guarantee_find_obstacle(definition).packed);
     else
         job->spec.is_denied = false;
 }
 
 static bool needs_clock(const struct definition *definition)
 {
-    bool needs = definition->max_clock_error_ms > 0 || definition->blackout_count ||
-                 definition->not_before_ms || definition->not_after_ms;
+    bool needs = definition->max_clock_error_ms > 0 || definition->guarantee == DEFINITION_AT_MOST_ONCE ||
+                 definition->blackout_count || definition->not_before_ms || definition->not_after_ms;
     for (size_t i = 0; i < definition->trigger_count; i++)
         needs |= due_needs_clock(&definition->triggers[i]);
     return needs;
@@ -298,6 +299,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     update_dependencies(ingest, job, definition);
     job->spec.needs_clock = needs_clock(definition);
+    job->spec.is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
     job->spec.zone_tag = jobs_zone_tag(definition);
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
     job->spec.expect_within_ms = definition->expect_within_ms;

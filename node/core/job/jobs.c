@@ -58,6 +58,7 @@ static void job_free(struct job *job)
     free(job->outcomes.skips.reason);
     free(job->outcomes.nodes);
     free(job->path_warning);
+    free(job->vote_problem);
     free(job->takeover.peers);
     free(job->takeover.early);
     open_free(job->open);

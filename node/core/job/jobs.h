@@ -100,6 +100,7 @@ struct jobs_pending {
     // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
     bool is_placed;
     bool awaits_votes; // is_held because no majority has voted for it yet (scheduler/vote_wait.h)
+    bool lacks_voters; // too few voters answered, so later runs need not try
     uint64_t taken_ms; // monotonic time since which the votes are known to be another node's, or 0
     // If waiting for a start condition: earliest wall time at which the attempt could have started
     int64_t ready_ms;

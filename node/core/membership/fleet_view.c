@@ -2,6 +2,7 @@
 
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
+#include "crdt/voter_list.h"
 #include "gossip/bootstrap_introducers.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
@@ -397,5 +398,7 @@ struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id 
     if (node_id_equal(id, &fleet->self->id))
         return fleet->voter;
     const struct members_node *member = fleet->gossip ? gossip_find(fleet->gossip, id) : NULL;
-    return member ? member->voter : (struct member_voter){0};
+    const bool knows_list =
+        member && member->authority_number >= voter_list_current(&fleet->self->authority).number;
+    return knows_list ? member->voter : (struct member_voter){0};
 }

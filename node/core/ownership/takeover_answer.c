@@ -8,6 +8,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/remote_dispatch.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -155,6 +156,10 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
         bool is_stuck = run->state == RUN_STARTING && takeovers->fleet->stall.state == MEMBER_STALL_RUNNER;
         if (is_stuck || strcmp(run->job, entry->job) != 0)
             continue;
+        if (vote_wait_can_yield(run)) {
+            takeovers->runs->tick_ms = 0; // run_events_tick() drops the run
+            continue;
+        }
         run->is_reported = true;
         running[entry->running_count++] = run->id;
         reply->running_count++;

@@ -16,6 +16,7 @@ static void run_free(struct run *run)
     log_deinit(&run->log);
     buffer_deinit(&run->values);
     buffer_deinit(&run->cause_record);
+    free(run->round);
     free(run);
 }
 

@@ -4,6 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/rollout_batches.h"
@@ -107,7 +108,8 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
                  (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
-                 runs_backfill_only(schedule, job) || is_catching_up(schedule, job, pending);
+                 runs_backfill_only(schedule, job) || vote_wait_is_behind(schedule, job) ||
+                 is_catching_up(schedule, job, pending);
     bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key) &&
                     pending->cause != FRAME_SCHEDULED;
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;

@@ -74,6 +74,7 @@ struct plan { // how to recover one due time
     int64_t first_ms; // earliest start on any node; lateness is measured from here
     bool is_lost;     // the node that was executing the unfinished attempt is dead
     bool may_have_run;
+    bool is_voted; // the unfinished attempt needed votes, so it keeps its number and the voters decide
     // This due time seems to crash its nodes, so it is not run again (poison_guard.h)
     bool is_quarantined;
     struct crash_evidence crashed;
@@ -165,13 +166,41 @@ bool recovery_is_superseded(const struct schedule *schedule, const struct job *j
     return has_later(schedule, job, key);
 }
 
+// Returns the number of the attempt to claim.
+static uint32_t next_attempt(const struct plan *plan)
+{
+    return plan->attempt + (plan->may_have_run && !plan->is_voted);
+}
+
+static bool is_at_most_once(const struct schedule *schedule, const struct hash *id)
+{
+    const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){*id});
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        table_record_definition(record, &arena, &definition);
+    return definition.guarantee == DEFINITION_AT_MOST_ONCE;
+}
+
+// Returns true if an attempt that may have run can be claimed again. After an edit that adds or removes the
+// guarantee, votes would not cover both starts.
+static bool may_repeat(const struct schedule *schedule, const struct job *job, const struct attempts_row *due,
+                       const struct plan *plan)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    struct hash version;
+    if (plan->is_voted)
+        return run_version_find(schedule->jobs, job, &plan->key, plan->attempt, &version) &&
+               is_at_most_once(schedule, &version);
+    return !job->spec.is_at_most_once && definition->on_lost != DEFINITION_ON_LOST_REPORT &&
+           attempts_last_attempt(due) < retry_attempts_max(definition);
+}
+
 // Returns the final status to record for the due time, or LEDGER_OPEN if it should be claimed again.
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
                                          const struct attempts_row *due, const struct plan *plan)
 {
-    bool has_version =
-        run_version_find(schedule->jobs, job, &plan->key, plan->attempt + plan->may_have_run, NULL);
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    bool has_version = run_version_find(schedule->jobs, job, &plan->key, next_attempt(plan), NULL);
     bool is_too_late =
         plan->is_beyond_limit ||
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
@@ -181,8 +210,7 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
         return LEDGER_CANCELLED;
     if (plan->is_quarantined)
         return LEDGER_LOST;
-    if (plan->may_have_run && (is_too_late || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
-                               attempts_last_attempt(due) >= retry_attempts_max(definition)))
+    if (plan->may_have_run && (is_too_late || !may_repeat(schedule, job, due, plan)))
         return LEDGER_LOST;
     if (!has_version || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
@@ -227,10 +255,10 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     schedule_close(schedule, job, &plan->key, status, reason.packed);
 }
 
-// Claims the due time again. The attempt number increases only if the previous attempt may have run.
+// Claims the due time again.
 static void claim_again(struct schedule *schedule, struct job *job, const struct plan *plan)
 {
-    uint32_t attempt = plan->attempt + plan->may_have_run;
+    uint32_t attempt = next_attempt(plan);
     enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
                              : attempts_is_event(&plan->key) ? cause_kind(schedule->sources, job, &plan->key)
                              : attempt > 1                   ? FRAME_RETRY
@@ -394,6 +422,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
     plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
+    plan.is_voted = plan.may_have_run && is_at_most_once(schedule, &plan.open->definition);
     plan.crashed = poison_guard_evidence(schedule);
     plan.is_quarantined =
         crash_evidence_of_due(&job->attempts, due, plan.may_have_run ? plan.open : NULL, &plan.crashed);

@@ -76,6 +76,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     run->key = pending->key;
     run->attempt = pending->attempt;
     run->was_held = pending->is_held;
+    run->taken_ms = pending->taken_ms;
     run->ready_ms = condition_ready_ms(schedule, pending);
     run->state = RUN_STARTING;
     run->start = (struct frame_start){.trigger = pending->key.trigger,

@@ -16,11 +16,13 @@
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/upstream_proof.h"
+#include "node/core/voting/vote_round.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
@@ -62,6 +64,8 @@ static struct reason explain_result(const struct schedule *schedule, const struc
         reason_append(&reason, REASON_CONST(BACKFILL));
     else if (job && attempts_is_event(&run->key))
         reason_append(&reason, cause_explain(schedule->sources, job, &run->key).packed);
+    if (run->round && run->round->state == VOTE_ROUND_WON)
+        reason_append(&reason, vote_round_explain(run->round, schedule->voter).packed);
     reason_append(&reason, admission_explain(job, run).packed);
     const uint64_t version =
         job && job->row && run->started_ms
@@ -172,6 +176,11 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .usage = admission_usage(schedule, run)};
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
+        if ((run->round || job->spec.is_at_most_once) &&
+            ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE)) {
+            const struct occurrence_id id = jobs_occurrence_id(job, &key);
+            result.receipt = ballot_sign_receipt(&id.hash, run->attempt, &schedule->self->signer);
+        }
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
     runs_end(schedule->runs, run);
@@ -281,6 +290,10 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (run->state != RUN_STARTING)
         return;
     run->is_refused = true;
+    if (run->round && run->round->state == VOTE_ROUND_OPEN) {
+        schedule->runs->tick_ms = 0; // answers may have come since the ballot
+        return;
+    }
     struct job *job = jobs_find(schedule->jobs, run->job);
     struct hash definition;
     bool is_edited = job && job->row &&
@@ -469,6 +482,39 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     record_end(schedule, run, &end);
 }
 
+// Advances a start that needs votes. Once binding votes were requested, no other node can start the run, so
+// it goes on even if the job has a new owner.
+static void check_votes(struct schedule *schedule, struct run *run)
+{
+    struct job *job = job_of(schedule, run);
+    const bool is_ours = !job || !job->row || owner_state_may_start(&job->ownership);
+    if (!is_ours && vote_wait_can_yield(run)) {
+        struct attempts_row *due = attempts_find(&job->attempts, &run->key);
+        if (due && run->start.cause == FRAME_QUEUED)
+            due->queued_ms = run->ready_ms;
+        discard_run(schedule, run, job);
+        return;
+    }
+    if (!job || !job->row || job->suspension || run->is_cancelled) {
+        resend_start(schedule, run, job); // ends the run
+        return;
+    }
+    vote_round_advance(run->round, schedule->voter);
+    if (run->round->state == VOTE_ROUND_WON) {
+        if (run->start.cause == FRAME_SCHEDULED || run->start.cause == FRAME_CATCH_UP)
+            run->start.cause = is_too_late(schedule, job, run) ? FRAME_QUEUED : run->start.cause;
+        resend_start(schedule, run, job);
+    } else if (run->round->state == VOTE_ROUND_FAILED) {
+        const struct attempts_key key = run->key;
+        if (is_ours)
+            vote_wait_on_failure(schedule, job, run);
+        else if (run->is_reported)
+            report_abandoned(schedule, run, job);
+        discard_run(schedule, run, job);
+        schedule_run_ended(schedule, job, &key); // another node's attempt may have failed meanwhile
+    }
+}
+
 // Resends or gives up a start that the runner has refused. A start without an answer is left alone however
 // long it takes: the runner may be waiting for its disk, and execute the command afterwards.
 static void check_start(struct schedule *schedule, struct run *run)
@@ -483,12 +529,16 @@ static void check_start(struct schedule *schedule, struct run *run)
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
     if (!run->is_refused || is_early)
         return;
+    if (run->round) {
+        check_votes(schedule, run);
+        return;
+    }
     if (is_ours) {
         resend_start(schedule, run, job);
         return;
     }
     // If this node is only repeating its own takeover, it will claim the attempt again.
-    if (run->is_reported || job->ownership.role == OWNER_STATE_NONE)
+    if (run->is_reported || (job->ownership.role == OWNER_STATE_NONE && !job->spec.is_at_most_once))
         report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
 }

@@ -20,6 +20,7 @@
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/suspension_skips.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
@@ -265,6 +266,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     struct frame_start start;
     if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
+        return true;
+    if (!job->suspension && vote_wait_expire(schedule, job, pending))
         return true;
     if (is_unwanted_retry(schedule, job, pending))
         schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);

@@ -11,6 +11,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/failure_receipts.h"
 #include "node/ledger/occurrence_id.h"
 
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
@@ -22,6 +23,9 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     const bool is_first = !(due && due->attempt_count) && !jobs_is_task(job, &key->target);
     const int64_t triggered_ms = is_first ? cause_triggered_ms(schedule->sources, job, key) : 0;
     const struct hash definition = run_version_to_claim(schedule->jobs, job, key, attempt, triggered_ms);
+    struct signature receipt = {{0}};
+    if (attempt > 1)
+        (void)receipts_list(job->attempts.receipts, &occurrence.hash, &receipt, 1);
     return (struct ledger_claim){
         .occurrence = jobs_occurrence(job, key),
         .root = cause_root(schedule->sources, job, key),
@@ -36,6 +40,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
         .triggered_ms = cause_recorded_ms(schedule->sources, key, triggered_ms),
         .local_ms = local_due_time_ms(job, key),
+        .receipt = receipt,
     };
 }
 

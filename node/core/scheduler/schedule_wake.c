@@ -103,6 +103,15 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
     return false;
 }
 
+// Returns true if another attempt waits for a majority. It goes first, so that the fencing tokens rise.
+static bool follows_vote(const struct job *job, const struct jobs_pending *pending)
+{
+    for (size_t i = 0; job->spec.is_at_most_once && i < job->pending.count; i++)
+        if (job->pending.items[i].lacks_voters)
+            return !pending->awaits_votes;
+    return false;
+}
+
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
 {
     return job->ownership.is_executor || jobs_is_task(job, &pending->key.target);
@@ -126,7 +135,8 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
     }
     uint32_t count = schedule_count_active(schedule, job);
     bool is_below_limit = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
-    return is_below_limit && !is_preceded(schedule, job, pending);
+    return is_below_limit && (pending->awaits_votes || !is_preceded(schedule, job, pending)) &&
+           !follows_vote(job, pending);
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at

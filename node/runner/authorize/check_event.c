@@ -251,6 +251,7 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
                                             .index = check->start->trigger,
                                             .window = window};
     bool is_satisfied = upstream_cause(&source, results, count, &cause);
+    check->upstream_root = upstream_key_of(&source, results).root;
     trigger_free(window);
     if (!is_satisfied)
         return check_deny(check, REASON_UPSTREAM_MISMATCH);

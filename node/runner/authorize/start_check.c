@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
+#include "node/ledger/guarantee.h"
 #include "node/runner/exec/environment.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
@@ -367,9 +368,28 @@ static int rule_capacity(struct check *check)
 
 static int rule_at_most_once(struct check *check)
 {
-    if (check->definition.guarantee == DEFINITION_AT_MOST_ONCE)
-        return check_deny(check, REASON_AT_MOST_ONCE_UNSUPPORTED);
-    return 0;
+    const struct definition *definition = &check->definition;
+    if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
+        return 0;
+    const struct reason obstacle = guarantee_find_obstacle(definition);
+    if (obstacle.packed[0])
+        return check_deny_for(check, obstacle.packed);
+    if (check->start->clock_offset_ms)
+        return check_deny(check, REASON_CLOCK_WRONG_FOR_JOB);
+    struct ballot_box_start start = {.definition = definition,
+                                     .occurrence = &check->occurrence,
+                                     .node = check->context->verified->self,
+                                     .attempt = check->start->attempt,
+                                     .due_ms = check->start->due_ms + check->start->zone_shift_ms,
+                                     .zone = zone_files_zone(check->context->zones, definition->zone),
+                                     .root = check->upstream_root};
+    if (check->request)
+        start.root.time_ms =
+            MAX_OF(stamp_wall_ms(check->request->request.stamp), check->request->request.not_before_ms);
+    else if (check->event)
+        start.root.time_ms = check->event_ms;
+    check->ballot = ballot_box_describe(&start, &check->context->verified->authority);
+    return check->ballot.value.date_ms ? 0 : check_deny(check, REASON_RUN_WITHOUT_DATE);
 }
 
 static int rule_environment(struct check *check)

@@ -10,7 +10,7 @@
 //    requested,
 //      and under a replaced definition, that happened before the edit (definition_lets_finish)
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
-//    6 the job does not ask for at-most-once execution, which this build does not support
+//    6 an at-most-once run has a date; its votes are checked last, by loop/start_votes.c
 //    7 the job sets no reserved environment variable, each of its inputs has an acceptable value, and
 //      this node can decrypt its secrets
 // Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are
@@ -28,6 +28,7 @@
 #include "node/runner/exec/supervised_processes.h"
 #include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/exec/zone_files.h"
+#include "node/runner/trust/ballot_box.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
 
@@ -86,6 +87,8 @@ struct check {
     struct replay_guard_key key;
     const struct proofs_cause *upstream; // upstream results that trigger the run, or NULL
     size_t upstream_count;               // how many of those results were verified
+    struct ledger_root upstream_root;    // their root, or the start of their window
+    struct ballot ballot;                // for an at-most-once job, as described by rule 6; otherwise zero
     struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
     const struct proofs_event *event;    // event that triggers the run, or NULL
     const struct directory_node *member; // node whose membership change triggers the run, or NULL

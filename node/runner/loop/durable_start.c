@@ -24,6 +24,7 @@ static bool may_skip_wait(const struct runner *runner, const struct check *check
 {
     const struct definition *definition = &check->definition;
     if (!hash_is_zero(&check->start->cause_record) || check->start->attempt > 1 ||
+        definition->guarantee == DEFINITION_AT_MOST_ONCE ||
         definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
         definition->busy == DEFINITION_BUSY_ALLOW || check->start->trigger >= definition->trigger_count)
         return false;

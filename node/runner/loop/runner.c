@@ -232,6 +232,7 @@ static void close_all(struct runner *runner)
     watchers_deinit(&runner->watchers);
     journal_close(&runner->journal);
     rate_limit_deinit(&runner->rate_limit);
+    ballot_box_deinit(&runner->ballots);
     verified_close(&runner->verified);
     zone_files_deinit(&runner->zones);
     account_cache_deinit(&runner->accounts);

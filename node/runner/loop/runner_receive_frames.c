@@ -61,7 +61,7 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     const struct check_context context = runner_context(runner);
     int outcome = check_start(&check, &context, start);
     if (outcome == 0)
-        outcome = start_check_conditions(runner, &check);
+        outcome = start_check_votes(runner, &check);
     if (outcome == 0)
         start_run(runner, &check);
     else if (outcome == CHECK_NEED)
@@ -131,6 +131,11 @@ static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
     try_start(runner, &frame->start);
+}
+
+static void on_votes(struct runner *runner, const struct frame *frame)
+{
+    ballot_box_add_votes(&runner->ballots, &runner->verified.authority, frame->data);
 }
 
 static void on_preflight(struct runner *runner, const struct frame *frame)
@@ -214,6 +219,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_RECORD] = on_record,
     [FRAME_PROOF] = on_upstream,
     [FRAME_START] = on_start,
+    [FRAME_VOTES] = on_votes,
     [FRAME_SIGNAL] = on_signal,
     [FRAME_ENDED_ACK] = on_ended_ack,
     [FRAME_ZONE_REQUEST] = on_zone_request,

@@ -68,6 +68,7 @@ struct runner {
     struct journal journal;
     struct durable_starts durable;
     struct rate_limit rate_limit;
+    struct ballot_box ballots;
     struct processes processes;
     struct spawn_pool *spawn_pool; // owned
     struct watchers watchers;
@@ -171,6 +172,9 @@ uint64_t durable_start_deadline_ms(const struct runner *runner); // when the nex
 // CHECK_DENIED and sets the rule and reason in `check`.
 int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUSED;
 
+// Like start_check_conditions(), but an at-most-once job also needs votes, which this function asks for or
+// uses up (start_votes.c).
+int start_check_votes(struct runner *runner, struct check *check) WARN_UNUSED;
 // Builds the environment variables that tell a command why it runs (start_cause_variables.c). The caller must
 // deinit `environment`.
 void start_cause_describe(const struct check *check, struct environment *environment);

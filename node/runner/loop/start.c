@@ -40,6 +40,11 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     struct environment environment;
     start_cause_describe(check, &environment);
     environment_set(&environment, "KATYDID_OUTPUT", SPAWN_VALUES_PATH);
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE) {
+        char fence[24];
+        snprintf(fence, sizeof fence, "%lld", (long long)ballot_fence(&check->ballot.value));
+        environment_set(&environment, "KATYDID_FENCE", fence);
+    }
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
         set_channel_variables(runner, &environment);

@@ -269,6 +269,9 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
     struct sim_ownership *hold = hold_of(sim, name, node->index);
     if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
         return;
+    const struct run *local = runs_find(&node->core->runs, run);
+    if (local && local->round) // the first START was checked, and votes have fenced off all other nodes since
+        return;
     const struct attempt *remote = find_dispatched(node, job, run);
     // The takeover reply already listed this run as running
     bool is_again = run_id_equal(run, &hold->asked_run);

@@ -34,6 +34,7 @@ struct sim_start { // a run that was started
     struct node_id target;
     struct hash cause;
     uint16_t attempt;
+    int64_t fence; // the fencing token, or 0 if the job is not at-most-once
     size_t node;
     struct node_id id; // node identity at the time; a clone may later rejoin with a new one
     uint64_t generation;

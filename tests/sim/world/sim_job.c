@@ -216,6 +216,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .busy = job->busy,
                                     .rate = job->rate,
                                     .on_lost = job->on_lost,
+                                    .guarantee = job->guarantee,
                                     .when = job->when,
                                     .spread = job->spread,
                                     .retry_times = job->retry_times,

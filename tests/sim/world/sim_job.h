@@ -40,6 +40,7 @@ struct sim_job {
     uint64_t max_clock_error_ms;
     enum definition_busy busy;
     enum definition_on_lost on_lost;
+    enum definition_guarantee guarantee;
     struct conditions when;
     enum definition_spread spread;
     struct spread parts;

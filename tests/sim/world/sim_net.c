@@ -21,7 +21,7 @@ enum {
 };
 
 // One direction of a stream.
-struct wire {
+struct sim_wire {
     struct sim_node *to;
     uint64_t number;       // receiver's stream number, or 0 if not yet known
     uint64_t process;      // receiver's process number
@@ -37,10 +37,10 @@ struct sim_stream {
     struct sim_node *nodes[2];
     uint64_t numbers[2]; // each node's number for the stream; 0 for end 1 until accepted
     uint64_t processes[2];
-    uint64_t moves[2];    // each machine's address change count at open; a change breaks the stream
-    bool is_open[2];      // whether each end is still open
-    size_t unread[2];     // bytes sent by each end since its last EVENT_STREAM_DRAINED
-    struct wire wires[2]; // wires[i] carries what end i sends
+    uint64_t moves[2];        // each machine's address change count at open; a change breaks the stream
+    bool is_open[2];          // whether each end is still open
+    size_t unread[2];         // bytes sent by each end since its last EVENT_STREAM_DRAINED
+    struct sim_wire wires[2]; // wires[i] carries what end i sends
     uint64_t number;
     struct address source, target; // the addresses of end 0 as end 1 sees it, and the reverse
     uint64_t opened_ms, used_ms;   // true times of the first SYN and of the last segment that arrived
@@ -240,7 +240,7 @@ static bool is_same_process(const struct sim_stream *stream, int end)
 static void post(struct sim_stream *stream, int end, uint64_t delay_ms, struct event event, struct bytes data)
 {
     struct sim_node *node = stream->nodes[end];
-    struct wire *wire = &stream->wires[1 - end];
+    struct sim_wire *wire = &stream->wires[1 - end];
     struct sim *sim = node->sim;
     wire->last_ms = MAX_OF(wire->last_ms, sim->now_ms + delay_ms);
     event.is.stream.stream = stream->numbers[end];
@@ -400,7 +400,7 @@ static void retransmit(struct sim *sim, void *context, uint64_t number);
 
 static void try_later(struct sim *sim, struct sim_stream *stream, int end)
 {
-    struct wire *wire = &stream->wires[end];
+    struct sim_wire *wire = &stream->wires[end];
     wire->is_waiting = true;
     sim_after(sim, wire->again_ms, retransmit, NULL, stream->number << 1 | (unsigned)end);
     wire->again_ms *= 2;
@@ -408,7 +408,7 @@ static void try_later(struct sim *sim, struct sim_stream *stream, int end)
 
 static void wait_for_heal(struct sim *sim, struct sim_stream *stream, int end)
 {
-    struct wire *wire = &stream->wires[end];
+    struct sim_wire *wire = &stream->wires[end];
     if (wire->is_waiting)
         return;
     wire->waiting_since_ms = sim->now_ms;
@@ -467,7 +467,7 @@ static void retransmit(struct sim *sim, void *context, uint64_t number)
     (void)context;
     if (!stream || !stream->wires[end].is_waiting)
         return;
-    struct wire *wire = &stream->wires[end];
+    struct sim_wire *wire = &stream->wires[end];
     wire->is_waiting = false;
     bool is_up = is_connected(sim, stream, end);
     size_t size = is_up ? size_before_loss(sim, wire->waiting.size) : 0;
@@ -490,7 +490,7 @@ static void retransmit(struct sim *sim, void *context, uint64_t number)
 
 static void send_or_wait(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
 {
-    struct wire *wire = &stream->wires[end];
+    struct sim_wire *wire = &stream->wires[end];
     bool is_up = !wire->is_waiting && is_connected(sim, stream, end);
     size_t size = is_up ? size_before_loss(sim, data.size) : 0;
     if (is_up && size == data.size) {

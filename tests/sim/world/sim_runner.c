@@ -7,6 +7,7 @@
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_job.h"
 #include "tests/sim/world/sim_node.h"
+#include "tests/sim/world/sim_votes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,6 +63,7 @@ void sim_runner_deinit(struct sim_runner *runner)
         free(runner->runs[i]);
     free(runner->runs);
     table_deinit(&runner->table);
+    ballot_box_deinit(&runner->ballots);
     authority_log_deinit(&runner->authority);
 }
 
@@ -169,6 +171,7 @@ static void stop_running(struct sim_runner *runner)
     runner->is_running = false;
     runner->parked_count = 0;
     memset(runner->proofs, 0, sizeof runner->proofs);
+    ballot_box_deinit(&runner->ballots);
     runner->number++;
     runner->forks++;
     drop_held(runner);
@@ -407,6 +410,8 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
         deny(runner, frame, &known.run, &denial);
     else if (lacks_proof(runner, start, definition))
         park(runner, frame, &start->cause_record);
+    else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        sim_votes_start(runner, &known, definition, &occurrence);
     else
         sim_runner_spawn(runner, &known, definition, &occurrence);
 }
@@ -525,6 +530,9 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         return;
     case FRAME_START:
         handle_start(runner, frame);
+        return;
+    case FRAME_VOTES:
+        ballot_box_add_votes(&runner->ballots, &runner->authority, frame->data);
         return;
     case FRAME_SIGNAL:
         sim_runner_signal(runner, &frame->run, frame->action);

@@ -12,6 +12,7 @@
 #include "crdt/authority_log.h"
 #include "crdt/job_table.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/runner/trust/ballot_box.h"
 #include "proto/local/runner_frame.h"
 
 struct sim;
@@ -106,6 +107,7 @@ struct sim_runner {
     struct sim_proof proofs[SIM_RUNNER_PROOFS_MAX]; // a ring
     size_t proof_count;
     struct authority_log authority;
+    struct ballot_box ballots;
     struct table table;
     struct sim_run **runs; // owned; all runs since the simulation started
     size_t run_count, run_capacity;

@@ -373,6 +373,7 @@ static bool may_skip_sync(const struct sim_runner *runner, const struct frame_st
                           const struct definition *definition, const struct ledger_occurrence *occurrence)
 {
     if (!hash_is_zero(&start->cause_record) || start->attempt > 1 ||
+        definition->guarantee == DEFINITION_AT_MOST_ONCE ||
         definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
         definition->busy == DEFINITION_BUSY_ALLOW)
         return false;

@@ -127,6 +127,7 @@ static void unsupported_features_are_denied(void **state)
     denied_for("does not support teleport", &definition);
     definition = version(2);
     definition.guarantee = DEFINITION_AT_MOST_ONCE;
+    definition.spread = DEFINITION_SPREAD_ALL;
     denied_for("at-most-once", &definition);
     definition = version(3);
     definition.triggers = &on_boot;

@@ -196,8 +196,10 @@ static void unsupported_features_are_denied(void **state)
     struct frame_start start = support_attack_define(runner, &definition);
     support_attack_denied(runner, &start, 1, "needs landlock-profile");
     definition = support_runner_definition(runner, "once", "true");
+    definition.spread = DEFINITION_SPREAD_ALL;
     definition.guarantee = DEFINITION_AT_MOST_ONCE;
     start = support_attack_define(runner, &definition);
+    start.targeted = true;
     support_attack_denied(runner, &start, 6, "at-most-once");
 }
 

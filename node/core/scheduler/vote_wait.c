@@ -1,0 +1,226 @@
+#include "node/core/scheduler/vote_wait.h"
+
+#include <stdlib.h>
+
+#include "node/calendar/due_times.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/voting/vote_round.h"
+#include "node/ledger/failure_receipts.h"
+
+enum {
+    PAUSE_MS_MIN = 250, // between rounds; a random part of up to the same length separates contenders
+    PAUSE_MS_MAX = 2000,
+    ROUND_MS_MIN = 1000,
+    RESULT_TRAVEL_MS = 500,
+};
+
+// Returns the wall time at which the next due time replaces this one, or INT64_MAX.
+static int64_t replaced_ms(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_key *key, int64_t ready_ms)
+{
+    struct attempts_key next = *key;
+    if (jobs_definition(schedule->jobs, job)->catch_up == DEFINITION_CATCH_UP_ALL ||
+        !due_next(job->triggers[key->trigger].compiled, key->due_ms, &next.due_ms))
+        return INT64_MAX;
+    const int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
+    if (!job->ownership.is_executor && !jobs_is_task(job, &key->target))
+        return next_ms;
+    // The owner takes this run to be active, and would skip the next one.
+    return next_ms > ready_ms ? next_ms - RESULT_TRAVEL_MS : ready_ms + VOTE_WAIT_MS_MIN;
+}
+
+// Returns the wall time at which an attempt that was ready at `ready_ms` stops waiting for a majority.
+static int64_t until_ms(const struct schedule *schedule, const struct job *job,
+                        const struct attempts_key *key, uint32_t attempt, int64_t ready_ms)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct table_run_request *request =
+        table_find_run_request(&schedule->self->table, &(struct record_id){key->cause});
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &key->cause);
+    int64_t end_ms = ready_ms + definition_catch_up_ms(definition, INT64_MAX);
+    int64_t limit_ms =
+        MIN_OF(ready_ms + DEFINITION_WAIT_LIMIT_MS_MAX, start_time_limit_ms(schedule->jobs, job, key));
+    if (event) {
+        end_ms = event->expires_ms;
+        limit_ms = MIN_OF(limit_ms, end_ms);
+    } else if (attempt == 1 && request) {
+        end_ms = request->body.not_after_ms;
+    } else if (attempt == 1 && hash_is_zero(&key->cause) && run_version_is_of_schedule(job, key) &&
+               key->trigger < job->trigger_count && job->triggers[key->trigger].compiled) {
+        end_ms = start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
+                 misfire_window_ms(definition, &job->triggers[key->trigger], key->due_ms);
+        limit_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, key, ready_ms));
+        limit_ms = MIN_OF(limit_ms, start_time_deadline_ms(schedule->jobs, job, key));
+    }
+    return MIN_OF(MAX_OF(end_ms, ready_ms + VOTE_WAIT_MS_MIN), limit_ms);
+}
+
+// --- rounds ---
+
+void vote_wait_on_ballot(struct schedule *schedule, const struct frame *frame)
+{
+    struct run *run = runs_find(schedule->runs, &frame->run);
+    const struct job *job = run ? jobs_find(schedule->jobs, run->job) : NULL;
+    struct vote_request request = {0};
+    struct wire wire = wire_reading(frame->data);
+    ballot_wire(&wire, &request.ballot);
+    if (!job || !job->row || run->state != RUN_STARTING || !wire_is_done(&wire))
+        return;
+    if (request.ballot.is_retry)
+        request.receipt_count = receipts_list(job->attempts.receipts, &request.ballot.value.occurrence,
+                                              request.receipts, COUNT_OF(request.receipts));
+    const int64_t left_ms =
+        until_ms(schedule, job, &run->key, run->attempt, run->ready_ms) - schedule->self->wall_ms;
+    free(run->round);
+    run->round = vote_round_new(schedule->voter, &request, (uint64_t)MAX_OF(left_ms, ROUND_MS_MIN));
+}
+
+bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, struct bytes body)
+{
+    union vote_message message;
+    if (vote_message_decode(MESSAGE_VOTE, body, &message))
+        return false;
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (!run->round || !vote_round_on_reply(run->round, schedule->voter, from, &message.reply))
+            continue;
+        schedule->runs->tick_ms = 0; // run_events_tick() advances the round
+        struct job *job = jobs_find(schedule->jobs, run->job);
+        if (job && run->round->votes.count >= voter_list_majority(&run->round->list)) {
+            free(job->vote_problem);
+            job->vote_problem = NULL;
+        }
+    }
+    return true;
+}
+
+void vote_wait_tick(struct schedule *schedule)
+{
+    for (struct buffer body; voter_pop_own_reply(schedule->voter, &body); buffer_deinit(&body))
+        (void)vote_wait_on_reply(schedule, &schedule->self->id, buffer_view(&body));
+}
+
+bool vote_wait_can_yield(const struct run *run)
+{
+    return run->state == RUN_STARTING && run->round && run->round->request.is_pre_vote && !run->is_reported;
+}
+
+// --- waiting ---
+
+static void try_again(const struct schedule *schedule, struct job *job, const struct run *run,
+                      int64_t limit_ms, uint64_t taken_ms)
+{
+    struct self *self = schedule->self;
+    int64_t pause_ms = MIN_OF(MAX_OF((self->wall_ms - run->ready_ms) / 10, PAUSE_MS_MIN), PAUSE_MS_MAX);
+    pause_ms += (int64_t)random_below(&self->random, (uint64_t)pause_ms);
+    const struct jobs_pending pending = {
+        .key = run->key,
+        .attempt = run->attempt,
+        .cause = FRAME_QUEUED,
+        .is_held = true,
+        .awaits_votes = !taken_ms,
+        .lacks_voters = !taken_ms && vote_round_lacks_voters(run->round),
+        .taken_ms = taken_ms,
+        .ready_ms = run->ready_ms,
+        .start_ms = MAX_OF(MIN_OF(self->wall_ms + pause_ms, limit_ms), run->key.due_ms),
+        .step_ms = coalesce_step_ms(job, &run->key)};
+    jobs_add_pending(job, &pending);
+}
+
+// Another start has the votes. Just after a partition its node still seems offline, and its result is on the
+// way.
+static void handle_taken(struct schedule *schedule, struct job *job, const struct run *run,
+                         const char *reason)
+{
+    const struct self *self = schedule->self;
+    const struct node_id *holder = &run->round->taken.node;
+    const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
+    const struct attempt *ended = due ? attempts_last_ended(due) : NULL;
+    const bool has_result = ended && ended->number >= run->attempt;
+    const uint64_t taken_ms = run->taken_ms ? run->taken_ms : self->now_ms;
+    uint64_t wait_ms = VOTE_WAIT_RESULT_MS;
+    if (has_result && !job->ownership.is_executor)
+        return;
+    if (has_result || node_id_equal(holder, &self->id))
+        wait_ms = 0;
+    else if (fleet_is_offline(schedule->fleet, holder))
+        wait_ms = run->was_held ? VOTE_WAIT_MS_MIN : 0;
+    if (self->now_ms - taken_ms < wait_ms)
+        try_again(schedule, job, run, INT64_MAX, taken_ms);
+    else
+        schedule_close(schedule, job, &run->key, LEDGER_LOST, reason);
+}
+
+void vote_wait_on_failure(struct schedule *schedule, struct job *job, const struct run *run)
+{
+    const struct reason reason = vote_round_explain(run->round, schedule->voter);
+    const enum reason_code code = reason_code(reason.packed);
+    const int64_t limit_ms = until_ms(schedule, job, &run->key, run->attempt, run->ready_ms);
+    if (code == REASON_VOTES_TAKEN) {
+        handle_taken(schedule, job, run, reason.packed);
+    } else if (code == REASON_VOTES_OTHER_TRIGGER) {
+        schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
+    } else if (code == REASON_VOTES_TOO_OLD || schedule->self->wall_ms >= limit_ms) {
+        schedule_close(schedule, job, &run->key, LEDGER_BLOCKED, reason.packed);
+    } else {
+        if (!run->was_held || !job->vote_problem)
+            event_log_add(schedule->self, job, &run->key, REASON_LOG_VOTE_WAIT,
+                          (limit_ms - schedule->self->wall_ms + 999) / 1000 * 1000, reason.packed);
+        free(job->vote_problem);
+        job->vote_problem = base_copy_text(reason.packed);
+        try_again(schedule, job, run, limit_ms, 0);
+    }
+}
+
+int64_t vote_wait_since_ms(const struct schedule *schedule, const struct job *job)
+{
+    int64_t since_ms = INT64_MAX;
+    if (!job->vote_problem)
+        return 0;
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (job->pending.items[i].awaits_votes)
+            since_ms = MIN_OF(since_ms, job->pending.items[i].ready_ms);
+    for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (run->state == RUN_STARTING && run->was_held && !run->taken_ms && strcmp(run->job, job->name) == 0)
+            since_ms = MIN_OF(since_ms, run->ready_ms);
+    }
+    return since_ms == INT64_MAX ? 0 : since_ms;
+}
+
+bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    if (!job->vote_problem || pending->taken_ms ||
+        !(pending->awaits_votes || vote_wait_since_ms(schedule, job)) ||
+        schedule->self->wall_ms <
+            until_ms(schedule, job, &pending->key, pending->attempt, condition_ready_ms(schedule, pending)))
+        return false;
+    schedule_close(schedule, job, &pending->key, LEDGER_BLOCKED, job->vote_problem);
+    return true;
+}
+
+bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
+{
+    if (!job->spec.is_at_most_once)
+        return false;
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (job->pending.items[i].awaits_votes || job->pending.items[i].taken_ms)
+            return true;
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        // Only the first due time waits for a late run, as after any other outage.
+        const bool is_late = run->was_held && !jobs_definition(schedule->jobs, job)->when.count &&
+                             job->pending.count && job->pending.items[0].cause != FRAME_QUEUED;
+        if ((run->state == RUN_STARTING || is_late) && strcmp(run->job, job->name) == 0)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,218 @@
+#include "node/core/voting/vote_store.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
+#include "proto/base/text.h"
+
+#define ROW_PREFIX  VOTE_STORE_META_PREFIX "row/"
+#define MARK_PREFIX VOTE_STORE_META_PREFIX "mark/"
+
+enum {
+    KEY_SIZE = 96,
+    KEY_ID_SIZE = 16,     // bytes of each hash in a key
+    EXPIRE_COUNT_MAX = 8, // old votes that each new one may delete, so that no start waits for a large write
+};
+
+void vote_store_deinit(struct vote_store *store)
+{
+    for (size_t i = 0; i < store->job_count; i++)
+        free(store->jobs[i].items);
+    free(store->jobs);
+}
+
+struct hash vote_store_job_id(const char *name)
+{
+    return hash_tagged("katydid-vote-job-1", bytes_of_text(name));
+}
+
+static int by_id(const void *element, const void *id)
+{
+    return memcmp(element, id, HASH_SIZE);
+}
+
+static int by_cursor(const void *element, const void *key)
+{
+    const struct vote_store_item *item = element;
+    const struct vote_cursor *cursor = key;
+    const int order = sorted_by_int64(&item->row.value.date_ms, &cursor->date_ms);
+    return order ? order : by_id(&item->id, &cursor->id);
+}
+
+struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id)
+{
+    size_t at;
+    if (!sorted_find(SORTED(store->jobs, store->job_count, by_id), id, &at))
+        SORTED_INSERT(store->jobs, store->job_count, store->job_capacity, at)->id = *id;
+    return &store->jobs[at];
+}
+
+static bool find(const struct vote_store_job *job, const struct ballot_value *value, size_t *ret_at)
+{
+    const struct vote_cursor cursor = {.date_ms = value->date_ms, .id = ballot_value_id(value)};
+    return sorted_find(SORTED(job->items, job->count, by_cursor), &cursor, ret_at);
+}
+
+static struct vote_store_item *insert(struct vote_store *store, struct vote_store_job *job,
+                                      const struct vote_row *row)
+{
+    size_t at;
+    if (!find(job, &row->value, &at)) {
+        SORTED_INSERT(job->items, job->count, job->capacity, at)->id = ballot_value_id(&row->value);
+        store->count++;
+    }
+    job->items[at].row = *row;
+    return &job->items[at];
+}
+
+void vote_store_load(struct vote_store *store, const char *key, struct bytes value)
+{
+    struct wire wire = wire_reading(value);
+    struct hash job = {{0}};
+    struct vote_row row = {0};
+    const bool is_mark = text_after(key, MARK_PREFIX) != NULL;
+    WIRE_BYTES(&wire, job.b);
+    if (is_mark)
+        ballot_wire_date(&wire, &row.value.date_ms);
+    else
+        vote_wire_row(&wire, &row);
+    if (!wire_is_done(&wire)) // safe, because every start is treated as a restore
+        outbox_notice(&store->self->outbox, EFFECT_WARNING, "ignoring the damaged database entry %s", key);
+    else if (is_mark)
+        vote_store_get(store, &job)->mark_ms = row.value.date_ms;
+    else
+        (void)insert(store, vote_store_get(store, &job), &row);
+}
+
+// Writes the entry of a vote, or of the job's mark if `item` is NULL. Keys sort by date, so that loading only
+// appends.
+static void write_entry(struct vote_store *store, const struct vote_store_job *job,
+                        const struct vote_store_item *item, struct bytes value)
+{
+    char key[KEY_SIZE], job_text[2 * KEY_ID_SIZE + 1], id_text[2 * KEY_ID_SIZE + 1];
+    hex_encode(job->id.b, KEY_ID_SIZE, job_text);
+    if (item) {
+        hex_encode(item->id.b, KEY_ID_SIZE, id_text);
+        snprintf(key, sizeof key, ROW_PREFIX "%s%012llx%s", job_text,
+                 (unsigned long long)item->row.value.date_ms, id_text);
+    } else {
+        snprintf(key, sizeof key, MARK_PREFIX "%s", job_text);
+    }
+    outbox_write_meta(&store->self->outbox, key, value);
+}
+
+static void raise_mark(struct vote_store *store, struct vote_store_job *job, int64_t mark_ms)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    if (mark_ms <= job->mark_ms)
+        return;
+    job->mark_ms = mark_ms;
+    buffer_add(&value, job->id.b, sizeof job->id.b);
+    buffer_add_u64(&value, (uint64_t)mark_ms);
+    write_entry(store, job, NULL, buffer_view(&value));
+}
+
+static void forget_oldest(struct vote_store *store, struct vote_store_job *job)
+{
+    raise_mark(store, job, job->items[0].row.value.date_ms);
+    write_entry(store, job, &job->items[0], (struct bytes){0});
+    SORTED_REMOVE(job->items, job->count, 0);
+    store->count--;
+    if (job->count < job->capacity / 4) {
+        job->capacity /= 2;
+        job->items = base_resize(job->items, job->capacity, sizeof *job->items);
+    }
+}
+
+static void forget(struct vote_store *store)
+{
+    const int64_t before_ms = clock_aging_ms(store->self) - VOTE_STORE_KEEP_MS;
+    struct vote_store_job *largest = store->jobs;
+    size_t expired = 0;
+    for (size_t i = 0; i < store->job_count; i++) {
+        struct vote_store_job *job = &store->jobs[i];
+        for (; expired < EXPIRE_COUNT_MAX && job->count && job->items[0].row.value.date_ms < before_ms;
+             expired++)
+            forget_oldest(store, job);
+        if (job->count > largest->count)
+            largest = job;
+    }
+    if (largest->count > VOTE_STORE_JOB_COUNT_MAX || store->count > VOTE_STORE_COUNT_MAX)
+        forget_oldest(store, largest);
+}
+
+void vote_store_put(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    struct wire wire = wire_writing(&value);
+    const size_t count = store->count;
+    struct vote_store_item *item = insert(store, job, row);
+    WIRE_BYTES(&wire, job->id.b);
+    vote_wire_row(&wire, &item->row);
+    write_entry(store, job, item, buffer_view(&value));
+    if (store->count > count)
+        forget(store);
+}
+
+int64_t vote_store_latest_ms(const struct vote_store *store)
+{
+    int64_t latest_ms = 0;
+    for (size_t i = 0; i < store->job_count; i++) {
+        const struct vote_store_job *job = &store->jobs[i];
+        latest_ms = MAX_OF(latest_ms, job->mark_ms);
+        if (job->count)
+            latest_ms = MAX_OF(latest_ms, job->items[job->count - 1].row.value.date_ms);
+    }
+    return latest_ms;
+}
+
+// A cursor with the date INT64_MAX has finished its job. Every page has the mark, which covers the votes that
+// were forgotten since the previous page.
+void vote_store_read_page(const struct vote_store *store, struct vote_page *page)
+{
+    size_t index, at = 0;
+    const bool is_known =
+        sorted_find(SORTED(store->jobs, store->job_count, by_id), &page->cursor.job, &index);
+    const bool is_finished = is_known && page->cursor.date_ms == INT64_MAX;
+    index += is_finished;
+    page->is_end = index == store->job_count;
+    if (page->is_end)
+        return;
+    const struct vote_store_job *job = &store->jobs[index];
+    if (is_known && !is_finished)
+        (void)sorted_find(SORTED(job->items, job->count, by_cursor), &page->cursor, &at);
+    while (at < job->count && page->count < COUNT_OF(page->rows))
+        page->rows[page->count++] = job->items[at++].row;
+    page->mark_ms = job->mark_ms;
+    page->cursor = at < job->count
+                       ? (struct vote_cursor){job->id, job->items[at].row.value.date_ms, job->items[at].id}
+                       : (struct vote_cursor){.job = job->id, .date_ms = INT64_MAX};
+}
+
+// Returns true if this voter still has its own vote on that attempt, and so cannot have lost one for `value`.
+static bool has_own_vote(const struct vote_store_job *job, const struct ballot_value *value)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const struct vote_row *row = &job->items[i].row;
+        if (row->value.date_ms == value->date_ms && !row->is_copy && row->value.attempt == value->attempt &&
+            hash_equal(&row->value.list, &value->list) && hash_equal(&row->value.run, &value->run) &&
+            node_id_equal(&row->value.target, &value->target))
+            return true;
+    }
+    return false;
+}
+
+void vote_store_copy_page(struct vote_store *store, const struct vote_page *page, int64_t until_ms)
+{
+    struct vote_store_job *job = vote_store_get(store, &page->cursor.job);
+    raise_mark(store, job, MIN_OF(page->mark_ms, until_ms));
+    for (size_t i = 0, at; i < page->count; i++) {
+        struct vote_row row = page->rows[i];
+        row.is_copy = true;
+        if (row.value.date_ms > job->mark_ms && row.value.date_ms <= until_ms &&
+            !find(job, &row.value, &at) && !has_own_vote(job, &row.value))
+            vote_store_put(store, job, &row);
+    }
+}

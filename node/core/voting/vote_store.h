@@ -1,0 +1,53 @@
+// vote_store.h - a voter's votes and low-water marks, in memory and in the database's meta table.
+//
+// Votes are forgotten by age and count, oldest date first. The job's low-water mark rises to that date before
+// the vote is deleted, and is kept for ever. Writes are only queued here; the caller waits for them.
+#ifndef NODE_CORE_VOTING_VOTE_STORE_H
+#define NODE_CORE_VOTING_VOTE_STORE_H
+
+#include "proto/peer/vote_messages.h"
+
+struct self;
+
+#define VOTE_STORE_META_PREFIX "vote/"
+#define VOTE_STORE_KEEP_MS     (35LL * 24 * 3600 * 1000) // longer than any event lives
+
+enum {
+    VOTE_STORE_JOB_COUNT_MAX = 4096, // votes per job
+    VOTE_STORE_COUNT_MAX = 32768,    // votes in all; the job with the most forgets first
+};
+
+struct vote_store_item {
+    struct hash id; // ballot_value_id()
+    struct vote_row row;
+};
+
+struct vote_store_job {
+    struct hash id;                // vote_store_job_id(); must be first
+    int64_t mark_ms;               // votes up to this date may have been forgotten
+    struct vote_store_item *items; // owned; sorted by date, then id
+    size_t count, capacity;
+};
+
+struct vote_store {
+    struct self *self;
+    struct vote_store_job *jobs; // owned; sorted by id
+    size_t job_count, job_capacity;
+    size_t count; // votes of all jobs
+};
+
+void vote_store_deinit(struct vote_store *store);
+void vote_store_load(struct vote_store *store, const char *key, struct bytes value);
+// Returns the key of a job's votes. A job that is deleted and added again keeps them.
+struct hash vote_store_job_id(const char *name);
+// Returns the job's votes, adding an empty entry if needed. The pointer is valid until the next call.
+struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id);
+// Adds the vote, or updates its flags. An addition invalidates pointers to items.
+void vote_store_put(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row);
+int64_t vote_store_latest_ms(const struct vote_store *store); // the latest date of any vote or mark, or 0
+// Fills an empty page with what follows its cursor, and advances the cursor.
+void vote_store_read_page(const struct vote_store *store, struct vote_page *page);
+// Adds another voter's votes and mark, as far as they are dated up to `until_ms`.
+void vote_store_copy_page(struct vote_store *store, const struct vote_page *page, int64_t until_ms);
+
+#endif

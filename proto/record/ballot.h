@@ -1,0 +1,71 @@
+// ballot.h - what a voter signs for a start of an at-most-once job, and the receipt for a failed attempt
+// (rule 9).
+//
+// The layouts are fixed, because the runner parses them. Both signatures are those of an envelope of kind
+// ENVELOPE_VOTE, but travel without it.
+#ifndef PROTO_RECORD_BALLOT_H
+#define PROTO_RECORD_BALLOT_H
+
+#include "proto/base/name_validation.h"
+#include "proto/codec/wire.h"
+#include "proto/record/signed_envelope.h"
+
+enum {
+    BALLOT_RANDOM_SIZE = 16,
+    BALLOT_VALID_MS = 30000, // the runner accepts votes for this long after it has drawn their challenge
+};
+
+struct ballot_value {      // what a voter remembers
+    struct hash list;      // id of the voter list, or zero if there is none
+    struct hash run;       // identifies the run within its job, whatever the schedule version and trigger
+    struct hash alias;     // the same by local time, which zone rules do not change; otherwise equal to `run`
+    struct node_id target; // the task, as in struct ledger_occurrence
+    struct hash occurrence; // the task's id in the ledger
+    int64_t date_ms;
+    uint16_t attempt;
+    struct node_id node;               // the executor
+    uint8_t nonce[BALLOT_RANDOM_SIZE]; // stays in the memory of its runner until the start
+};
+
+struct ballot {
+    char job[NAME_JOB_SIZE];
+    struct ballot_value value;
+    bool is_retry; // the job's `retries` allow this attempt after a failed one
+    uint8_t challenge[BALLOT_RANDOM_SIZE];
+};
+
+struct ballot_vote {
+    struct public_key key; // the voter's; the voter list has its hash
+    struct signature signature;
+};
+
+struct ballot_votes { // the payload of FRAME_VOTES
+    uint8_t challenge[BALLOT_RANDOM_SIZE];
+    struct ballot_vote items[LIMIT_VOTER_COUNT_MAX];
+    size_t count;
+};
+
+// Each of these functions both encodes and decodes (proto/codec/wire.h). Decode into a zeroed struct.
+void ballot_wire(struct wire *wire, struct ballot *ballot);
+void ballot_wire_value(struct wire *wire, struct ballot_value *value);
+void ballot_wire_votes(struct wire *wire, struct ballot_votes *votes);
+void ballot_wire_date(struct wire *wire, int64_t *date_ms);
+
+void ballot_encode(const struct ballot *ballot, struct buffer *out);
+struct hash ballot_value_id(const struct ballot_value *value);
+// Returns true if two values of one job are for the same work: the same task, or the same run split in
+// different ways.
+bool ballot_overlaps(const struct ballot_value *a, const struct ballot_value *b);
+int64_t ballot_fence(const struct ballot_value *value); // the fencing token
+
+struct ballot_vote ballot_sign(const struct ballot *ballot, const struct envelope_signer *voter);
+bool ballot_verify(const struct ballot *ballot, const struct fleet_id *fleet, const struct ballot_vote *vote);
+
+// Signs that the command of this attempt has failed on the signer's node.
+struct signature ballot_sign_receipt(const struct hash *occurrence, uint32_t attempt,
+                                     const struct envelope_signer *executor);
+// Returns true if `receipt` says so of the attempt that `failed` names. `key` is that of its node.
+bool ballot_verify_receipt(const struct ballot_value *failed, const struct fleet_id *fleet,
+                           const struct public_key *key, const struct signature *receipt);
+
+#endif
