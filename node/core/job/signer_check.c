@@ -110,8 +110,10 @@ static enum signer_verdict judge_worker(const struct jobs *jobs, const char *nam
 enum signer_verdict signer_check_executor(const struct jobs *jobs, const char *job,
                                           const struct node_id *node)
 {
-    const struct signer_statement now = {
-        .began_ms = jobs->self->wall_ms, .written_ms = jobs->self->wall_ms, .is_attempt_result = true};
+    const struct signer_statement now = {.began_ms = jobs->self->wall_ms,
+                                         .written_ms = jobs->self->wall_ms,
+                                         .is_attempt_result = true,
+                                         .is_for_task = true};
     return judge_worker(jobs, job, 0, &now, directory_find(&jobs->self->directory, node));
 }
 
