@@ -125,8 +125,11 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
 void peers_request_authority(struct net *net, const struct node_id *node)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    buffer_add_u64(
-        &body, net->self->authority.has_fork ? 1 : authority_log_get_head(&net->self->authority).number + 1);
+    const struct authority_log_head head = authority_log_get_head(&net->self->authority);
+    buffer_add_u64(&body, net->self->authority.has_fork ? 1 : head.number + 1);
+    // Our last entry lets the peer notice a fork.
+    buffer_add_u64(&body, head.number);
+    buffer_add(&body, &head.id, sizeof head.id);
     links_send(net, node, MESSAGE_AUTHORITY, buffer_view(&body));
 }
 

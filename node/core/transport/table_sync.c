@@ -294,11 +294,20 @@ bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes
     uint64_t number = reader_u64(&reader);
     if (reader.failed)
         return false;
+    const struct authority_log *log = &net->self->authority;
+    struct authority_log_head head = {.number = reader_u64(&reader)};
+    reader_copy(&reader, &head.id, sizeof head.id);
+    // After a fork, both nodes may lack entries with any number.
+    const bool is_on_other_branch = !reader.failed && head.number <= log->chain_count &&
+                                    !authority_log_has(log, head.number, &head.id.hash);
     struct batch batch = {.net = net, .to = from};
-    for (size_t i = authority_log_index_of(&net->self->authority, number);
-         i < net->self->authority.entry_count; i++)
-        batch_add(&batch, buffer_view(&net->self->authority.entries[i]->envelope));
+    for (size_t i = is_on_other_branch || log->has_fork ? 0 : authority_log_index_of(log, number);
+         i < log->entry_count; i++)
+        batch_add(&batch, buffer_view(&log->entries[i]->envelope));
     batch_flush(&batch);
+    static const uint8_t FROM_FIRST[8] = {1}; // names no last entry, so it causes no request in return
+    if (is_on_other_branch)
+        (void)links_send(net, from, MESSAGE_AUTHORITY, bytes_of(FROM_FIRST, sizeof FROM_FIRST));
     return true;
 }
 
