@@ -147,6 +147,27 @@ static void raise_status(struct attempts_row *due, enum ledger_status status, in
     due->settled_ms = MAX_OF(due->settled_ms, MAX_OF(at_ms, due->key.due_ms));
 }
 
+static void update_skip(struct attempts_row *due)
+{
+    bool has_run = false;
+    for (size_t i = 0; i < due->attempt_count; i++)
+        has_run |= due->attempts[i].number >= due->vote_attempt && due->attempts[i].status > LEDGER_LOST;
+    due->skip = (enum ledger_status)(has_run ? due->firm_skip : MAX_OF(due->firm_skip, due->vote_skip));
+}
+
+static void add_skip(struct attempts_row *due, const struct ledger_skip *skip)
+{
+    const enum reason_code code = reason_code(skip->reason);
+    if (code == REASON_NO_MAJORITY || code == REASON_VOTES_TAKEN) {
+        const int64_t attempt = MIN_OF(reason_number(skip->reason, "attempt"), LIMIT_ATTEMPT_MAX);
+        due->vote_attempt = (uint8_t)MAX_OF(attempt, due->vote_attempt);
+        due->vote_skip = MAX_OF(due->vote_skip, (uint8_t)skip->status);
+    } else {
+        due->firm_skip = MAX_OF(due->firm_skip, (uint8_t)skip->status);
+    }
+    update_skip(due);
+}
+
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim)
 {
     // A claim for several runs must give each a different due time
@@ -207,6 +228,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));
+        if (due->vote_skip)
+            update_skip(due);
     }
 }
 
@@ -225,7 +248,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
         const struct attempts_key *key = &due->key;
         if (key->due_ms >= first->due_ms && key->due_ms <= skip->last_due_ms &&
             hash_equal(&key->cause, &first->cause) && attempts_key_compare_series(key, &one) == 0) {
-            due->skip = MAX_OF(due->skip, skip->status);
+            add_skip(due, skip);
             raise_status(due, skip->status, skip->at_ms);
         }
     }

@@ -68,8 +68,11 @@ struct attempts_row { // one occurrence and its attempts
     enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
     enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
     bool is_provisional;       // the only record is a provisional skip record (attempts_is_provisional)
-    int64_t settled_ms;        // wall time of the latest result or skip record
-    int64_t needed_ms; // wall time until which the event behind the occurrence can fire a trigger, or 0
+    // The parts of `skip`. A record that an attempt did not get the votes is void if another node has run
+    // that attempt.
+    uint8_t firm_skip, vote_skip, vote_attempt;
+    int64_t settled_ms; // wall time of the latest result or skip record
+    int64_t needed_ms;  // wall time until which the event behind the occurrence can fire a trigger, or 0
     int64_t
         earliest_claim_ms; // wall time of the first known claim, even if a later owner claimed again, or 0
     int64_t local_ms;      // the local time named by the occurrence's first known claim, or 0

@@ -203,6 +203,10 @@ bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct j
         schedule->self->wall_ms <
             until_ms(schedule, job, &pending->key, pending->attempt, condition_ready_ms(schedule, pending)))
         return false;
+    // The reason names an attempt, so any other needs a last round of its own.
+    if (reason_code(job->vote_problem) == REASON_NO_MAJORITY &&
+        reason_number(job->vote_problem, "attempt") != pending->attempt)
+        return false;
     schedule_close(schedule, job, &pending->key, LEDGER_BLOCKED, job->vote_problem);
     return true;
 }

@@ -149,7 +149,7 @@ struct reason vote_round_explain(const struct vote_round *round, const struct vo
         return reason_make(REASON_VOTES_OTHER_TRIGGER, holder);
     if (count_of(round, VOTE_TAKEN))
         return reason_make(REASON_VOTES_TAKEN, names_of(round, voter, 1U << VOTE_TAKEN).text, holder,
-                           ballot_fence(taken), taken->attempt);
+                           ballot_fence(taken), value->attempt);
     if (count_of(round, VOTE_TOO_OLD) >= majority)
         return reason_make(REASON_VOTES_TOO_OLD, names_of(round, voter, 1U << VOTE_TOO_OLD).text);
     return reason_make(REASON_NO_MAJORITY, count_in_favour(round), majority,

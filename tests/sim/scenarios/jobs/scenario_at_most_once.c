@@ -243,6 +243,66 @@ static void restart_of_the_majority_gives_a_late_run(void **state)
     }
 }
 
+static void no_vote_is_cast_before_conditions_and_permits(void **state)
+{
+    (void)state;
+    static const struct conditions_item ON_MAINS = {.kind = CONDITIONS_MAINS};
+    struct sim_job job = PAY;
+    job.prefer = "n4";
+    job.when = (struct conditions){&ON_MAINS, 1};
+    job.wait_limit_ms = MINUTES(10);
+    job.group = (struct definition_group){.name = "bank", .limit = 1};
+    struct sim *sim = begin(&job);
+    sim->nodes[3]->runner.when_rule = FRAME_RULE_NOT_NOW;
+    sim->nodes[3]->runner.when_reading = REASON_CONST(ON_BATTERY);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "other",
+                                                     .at_ms = scenario_time(AT("10:01:50")),
+                                                     .node = "n1",
+                                                     .group = job.group,
+                                                     .work = {"for=20000"}});
+    expect_starts_by(sim, "10:02:20", 0);
+    assert_int_equal(sim->nodes[0]->core->voter.store.count, 0);
+    sim_node_power_cut(sim->nodes[3]);
+    expect_starts_by(sim, "10:03:00", 1);
+    scenario_end(sim);
+}
+
+static void blocked_shards_catch_up(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.every_ms = MINUTES(1);
+    job.prefer = "n1";
+    job.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 3};
+    struct sim *sim = begin(&job);
+    expect_starts_by(sim, "10:01:10", 3);
+    sim_net_isolate(sim, 1);
+    sim_net_isolate(sim, 2);
+    expect_starts_by(sim, "10:03:10", 3);
+    sim_net_heal_all(sim);
+    expect_starts_by(sim, "10:04:30", 9);
+    assert_int_equal(scenario_count(sim->nodes[0], "pay", LEDGER_OK), 3);
+    assert_int_equal(scenario_count(sim->nodes[0], "pay", LEDGER_BLOCKED), 1);
+    scenario_end(sim);
+}
+
+static void blocked_minority_does_not_end_the_retries(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.catch_up = DEFINITION_CATCH_UP_NONE;
+    job.work[1] = "fails=2";
+    job.retry_times = 2;
+    job.retry_delay_ms = MINUTES(1);
+    struct sim *sim = begin(&job);
+    scenario_partition(sim, N1 | N2, N3 | N4 | N5);
+    expect_starts_by(sim, "10:02:20", 1);
+    sim_net_heal_all(sim);
+    expect_starts_by(sim, "10:04:30", 3);
+    scenario_all(sim->nodes[0], "pay", LEDGER_OK);
+    scenario_end(sim);
+}
+
 static void pause_ends_the_wait(void **state)
 {
     (void)state;
@@ -392,6 +452,9 @@ int main(void)
         cmocka_unit_test(tasks_are_retried_on_peers_and_workers),
         cmocka_unit_test(events_dependencies_and_backfills_wait_for_voters),
         cmocka_unit_test(restart_of_the_majority_gives_a_late_run),
+        cmocka_unit_test(no_vote_is_cast_before_conditions_and_permits),
+        cmocka_unit_test(blocked_shards_catch_up),
+        cmocka_unit_test(blocked_minority_does_not_end_the_retries),
         cmocka_unit_test(pause_ends_the_wait),
         cmocka_unit_test(restored_voter_abstains_until_it_has_copied_all_votes),
         cmocka_unit_test(new_list_waits_for_seals_and_refuses_older_runs),
