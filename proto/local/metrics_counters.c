@@ -90,6 +90,12 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_COMPARE:
     case MESSAGE_COMPARED:
         return METRICS_REPAIR;
+    case MESSAGE_VOTE_WANT:
+    case MESSAGE_VOTE:
+    case MESSAGE_SEAL_WANT:
+    case MESSAGE_SEAL:
+    case MESSAGE_VOTE_COPY_WANT:
+    case MESSAGE_VOTE_COPY:
     case MESSAGE_TAKEOVER:
     case MESSAGE_TAKEOVER_REPLY:
     case MESSAGE_DISPATCH:

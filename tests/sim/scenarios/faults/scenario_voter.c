@@ -1,0 +1,190 @@
+// scenario_voter.c - one voter's answers to requests that an honest executor would not make, and what it
+// keeps on disk.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/core/core_state.h"
+#include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_votes.h"
+
+// Returns three voters that have finished their recovery, and a job that is not due for hours.
+static struct sim *begin(void)
+{
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
+    struct sim_node *node = sim->nodes[0];
+    assert_int_equal(sim_client_put(sim, node, sim_votes_sign_list(node, 7, false)), SIM_PUT_ADDED);
+    scenario_define(
+        node, &(struct sim_job){.name = "pay", .every_ms = HOURS(24), .guarantee = DEFINITION_AT_MOST_ONCE});
+    sim_run(sim, SECONDS(40));
+    return sim;
+}
+
+static struct vote_request request_of(const struct sim_node *node, int64_t date_ms)
+{
+    const struct hash run = hash_tagged("run", bytes_of(&date_ms, sizeof date_ms));
+    return (struct vote_request){.ballot = {.job = "main/pay",
+                                            .value = {.list = node->core->voter.list.id,
+                                                      .run = run,
+                                                      .alias = run,
+                                                      .date_ms = date_ms,
+                                                      .attempt = 1,
+                                                      .node = node->identity->id}}};
+}
+
+static void cast(struct sim_node *node, struct vote_request request)
+{
+    struct buffer body;
+    voter_ask(&node->core->voter, &request.ballot.value.node, &request);
+    assert_false(
+        voter_pop_own_reply(&node->core->voter, &body)); // a vote waits for the disk, unlike a refusal
+}
+
+static enum vote_answer pre_vote(struct sim_node *node, struct vote_request request)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    union vote_message message;
+    request.is_pre_vote = true;
+    voter_ask(&node->core->voter, &node->identity->id, &request);
+    assert_true(voter_pop_own_reply(&node->core->voter, &body));
+    assert_int_equal(vote_message_decode(MESSAGE_VOTE, buffer_view(&body), &message), 0);
+    return message.reply.answer;
+}
+
+static void reboot(struct sim_node *node, bool is_restored)
+{
+    sim_run(node->sim, SECONDS(2));
+    sim_node_power_cut(node);
+    if (is_restored)
+        sim_disk_restore(&node->disk);
+    sim_node_switch_on(node);
+    sim_run(node->sim, SECONDS(25));
+}
+
+static void only_a_receipt_frees_a_vote(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_node *node = sim->nodes[0];
+    struct vote_request request = request_of(node, node->core->self.wall_ms);
+    struct ballot_value *value = &request.ballot.value;
+    cast(node, request);
+    reboot(node, false);
+    sim_run(sim, SECONDS(10));
+    assert_int_equal(pre_vote(node, request), VOTE_WILLING);
+    value->nonce[0]++;
+    assert_int_equal(pre_vote(node, request), VOTE_TAKEN);
+    value->attempt = 2;
+    request.ballot.is_retry = true;
+    request.receipts[request.receipt_count++] =
+        ballot_sign_receipt(&value->occurrence, 1, &sim->nodes[1]->identity->signer);
+    request.receipts[request.receipt_count++] =
+        ballot_sign_receipt(&value->occurrence, 2, &node->identity->signer);
+    request.receipts[request.receipt_count++] = ballot_sign_receipt(&value->run, 1, &node->identity->signer);
+    assert_int_equal(pre_vote(node, request), VOTE_TAKEN);
+    request.receipts[request.receipt_count++] =
+        ballot_sign_receipt(&value->occurrence, 1, &node->identity->signer);
+    assert_int_equal(pre_vote(node, request), VOTE_WILLING);
+    request.ballot.is_retry = false;
+    assert_int_equal(pre_vote(node, request), VOTE_TAKEN);
+    scenario_end(sim);
+}
+
+static void voter_abstains_when_it_cannot_judge(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_node *node = sim->nodes[0];
+    const struct vote_request valid = request_of(node, node->core->self.wall_ms);
+    struct vote_request other_list = valid, other_job = valid;
+    other_list.ballot.value.list.b[0]++;
+    other_job.ballot.job[0]++;
+    assert_int_equal(pre_vote(node, other_list), VOTE_ABSTAINED);
+    assert_int_equal(pre_vote(node, other_job), VOTE_ABSTAINED);
+    assert_int_equal(pre_vote(node, request_of(node, sim_wall_ms(sim) + 1000)), VOTE_ABSTAINED);
+    assert_int_equal(pre_vote(node, valid), VOTE_WILLING);
+    sim_node_step_clock(node, (int64_t)HOURS(1));
+    sim_run(sim, SECONDS(15));
+    assert_int_equal(node->core->fleet.voter.state, MEMBER_VOTER_CLOCK_UNTRUSTED);
+    assert_int_equal(pre_vote(node, valid), VOTE_ABSTAINED);
+    scenario_end(sim);
+}
+
+static void pre_vote_holds_off_a_contender_briefly(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_node *node = sim->nodes[0], *contender = sim->nodes[1];
+    const int64_t date_ms = node->core->self.wall_ms;
+    struct vote_request request = request_of(contender, date_ms);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    request.is_pre_vote = true;
+    vote_message_encode(MESSAGE_VOTE_WANT, &request, &body);
+    assert_false(voter_receive(&node->core->voter, &sim->nodes[2]->identity->id, MESSAGE_VOTE_WANT,
+                               buffer_view(&body)));
+    assert_true(
+        voter_receive(&node->core->voter, &contender->identity->id, MESSAGE_VOTE_WANT, buffer_view(&body)));
+    assert_int_equal(pre_vote(node, request_of(node, date_ms)), VOTE_ABSTAINED);
+    sim_run(sim, SECONDS(2));
+    assert_int_equal(pre_vote(node, request_of(node, date_ms)), VOTE_WILLING);
+    scenario_end(sim);
+}
+
+static void forgotten_votes_stay_refused_after_a_reboot_and_a_restore(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_node *node = sim->nodes[0], *restored = sim->nodes[1];
+    const int64_t first_ms = sim_wall_ms(sim) - 10000,
+                  old_ms = first_ms - VOTE_STORE_KEEP_MS - (int64_t)HOURS(24);
+    sim_disk_save(&restored->disk);
+    cast(node, request_of(node, old_ms));
+    assert_int_equal(pre_vote(node, request_of(node, old_ms)), VOTE_TOO_OLD);
+    for (int64_t i = 0; i <= VOTE_STORE_JOB_COUNT_MAX; i++) {
+        cast(node, request_of(node, first_ms + i));
+        if (i % 256 == 0)
+            sim_run(sim, SECONDS(1));
+    }
+    reboot(node, false);
+    assert_int_equal(node->core->voter.store.count, VOTE_STORE_JOB_COUNT_MAX);
+    assert_int_equal(pre_vote(node, request_of(node, first_ms)), VOTE_TOO_OLD);
+    reboot(restored, true);
+    assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 9000)), VOTE_ABSTAINED);
+    sim_run(sim, SECONDS(10));
+    assert_int_equal(restored->core->voter.store.count, VOTE_STORE_JOB_COUNT_MAX);
+    assert_int_equal(pre_vote(restored, request_of(restored, first_ms)), VOTE_TOO_OLD);
+    assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 1)), VOTE_TAKEN);
+    assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 9000)), VOTE_WILLING);
+    scenario_end(sim);
+}
+
+static void idle_voters_send_nothing(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    sim_run(sim, MINUTES(2));
+    const struct metrics *metrics = &sim->nodes[0]->core->self.metrics;
+    const uint64_t before = metrics->received_bytes[metrics_class_of(MESSAGE_VOTE_COPY)];
+    assert_true(before > 0);
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(metrics->received_bytes[metrics_class_of(MESSAGE_VOTE_COPY)], before);
+    scenario_run_now(sim->nodes[0], "pay");
+    sim_run(sim, SECONDS(1));
+    assert_int_equal(scenario_starts(sim, "pay"), 1);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_receipt_frees_a_vote),
+        cmocka_unit_test(voter_abstains_when_it_cannot_judge),
+        cmocka_unit_test(pre_vote_holds_off_a_contender_briefly),
+        cmocka_unit_test(forgotten_votes_stay_refused_after_a_reboot_and_a_restore),
+        cmocka_unit_test(idle_voters_send_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
