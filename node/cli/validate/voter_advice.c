@@ -81,6 +81,19 @@ int voter_advice_check_job(struct session *session, const struct definition *def
                          advice);
 }
 
+int voter_advice_check_repeat(struct client *client, const struct definition *definition)
+{
+    struct control_reply reply;
+    if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(client_query_self(client, &reply));
+    if (reply.is.status.voters.available >= reply.is.status.voters.needed)
+        return COMMAND_DONE;
+    return print_failure("%s is at-most-once and may have run on nodes that this one cannot reach; wait "
+                         "until `katydid voters` shows a majority, and check the run again",
+                         definition->name);
+}
+
 void voter_advice_notice_risk(struct client *client)
 {
     struct control_reply reply;

@@ -11,6 +11,9 @@
 char *voter_advice_suggest(struct session *session, const struct node_id *without);
 // Fails if the job is at-most-once and the fleet has no voters. Returns a command_status.
 int voter_advice_check_job(struct session *session, const struct definition *definition) WARN_UNUSED;
+// Fails if the job is at-most-once and this node sees no majority. A retry or backfill is a new run to the
+// voters, so it must not rest on the history of a minority. Returns a command_status.
+int voter_advice_check_repeat(struct client *client, const struct definition *definition) WARN_UNUSED;
 // Warns if the majority is gone, or one more failure would cost it.
 void voter_advice_notice_risk(struct client *client);
 

@@ -19,6 +19,7 @@
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
+#include "node/cli/validate/voter_advice.h"
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
@@ -229,6 +230,11 @@ static int run_backfill(const struct command_line *line, struct session *session
         return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
     RETURN_IF_ERROR(read_range(line, backfill));
     RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE && !command_line_has(line, "missing"))
+        return print_failure("%s is at-most-once, and a backfill would repeat its successful runs; add "
+                             "--missing, which still repeats failed and lost ones",
+                             name_short_job(view->job));
+    RETURN_IF_ERROR(voter_advice_check_repeat(&session->client, definition));
     if (command_line_has(line, "missing"))
         RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
     if (count_ranges(backfill) == 0)
