@@ -1,36 +1,19 @@
 # test_guides.py - runs the shell commands in README.md and the guides in docs/, and checks their links.
 #
-# Each guide gets a new fleet. Every line of a ```sh block must exit 0, or N if its comment is "exits N" or starts
-# with "exits N;".
-# A ```yaml or ```crontab block whose first line is "# NAME" is written to the file NAME. A block that cannot run
-# here is preceded by "<!-- not run by the guide test: REASON -->".
+# Each guide gets a new fleet. guide.py describes how its code blocks are run.
 import glob
 import os
-import pwd
 import re
-import subprocess
-import tempfile
 import unittest
 
 import fleet
-import network
 import fleet_case
+from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets")
-COVERED_ELSEWHERE = ("http-api", "workers")  # real.http and real.workers run their commands
-BLOCK = re.compile(r"(<!-- not run by the guide test: .* -->\n)?```(\w*)\n((?:.*\n)*?)```")
-
-
-def read(path):
-    with open(os.path.join(fleet.ROOT, path), encoding="utf-8") as file:
-        return file.read()
-
-
-def blocks_of(path):
-    """Returns (language, text) of each code block that this test is responsible for."""
-    text = read(path).split("<!-- not run by the guide test from here on:")[0]
-    return [(language, body) for excluded, language, body in BLOCK.findall(text) if not excluded]
+# real.http, real.workers, real.at_most_once and real.voter_loss run the commands of these.
+COVERED_ELSEWHERE = ("http-api", "workers", "at-most-once")
 
 
 def documents():
@@ -38,39 +21,6 @@ def documents():
 
 
 class Guides(fleet_case.FleetCase):
-    def follow(self, path, node):
-        """Runs the blocks of one document on `node`, in a scratch directory."""
-        folder = self.fleet.path("scratch")
-        os.mkdir(folder)
-        environment = {**self.fleet.environment, "KATYDID_DIR": node.directory, "KATYDID_PASSPHRASE": "a long passphrase",
-                       "PATH": f"{os.path.dirname(fleet.BINARY)}:{os.environ['PATH']}"}
-        command_count = 0
-        for language, body in blocks_of(path):
-            if os.geteuid() != 0:
-                body = re.sub(r"(--user |user: )root", rf"\g<1>{pwd.getpwuid(os.geteuid()).pw_name}", body)
-            if language == "sh":
-                for line in body.splitlines():
-                    self.run_line(line.replace("katydid agent", f"katydid agent --listen {node.listen}:{network.PORT}"),
-                                  folder, environment)
-                    command_count += 1
-            elif language in ("yaml", "crontab"):
-                with open(os.path.join(folder, body.split()[1]), "w", encoding="utf-8") as file:
-                    file.write(body)
-        self.assertGreater(command_count, 0)
-
-    def run_line(self, line, folder, environment):
-        expected = re.search(r"# exits (\d+)(;|$)", line)
-        # Output goes to a file because a command started in the background would keep a pipe open.
-        with tempfile.TemporaryFile("w+") as output:
-            status = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=environment, check=False,
-                                    stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                                    timeout=120 * fleet.PATIENCE).returncode
-            output.seek(0)
-            self.assertEqual(status, int(expected[1]) if expected else 0, f"{line}\n{output.read()}")
-        if "katydid agent" in line:
-            fleet.wait_until(lambda: self.fleet.node("one").run("status", status=None).returncode == fleet.DONE, 60,
-                             "the agent answers")
-
     def follow_guide(self, name):
         nas = self.fleet.first_node("nas")
         if name == "fleets":
@@ -78,10 +28,10 @@ class Guides(fleet_case.FleetCase):
                 self.fleet.join(other, nas)
             fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 30,
                              "all nodes are alive")
-        self.follow(f"docs/{name}.md", nas)
+        follow(f"docs/{name}.md", nas)
 
     def test_readme(self):
-        self.follow("README.md", self.fleet.node("one"))
+        follow("README.md", self.fleet.node("one"))
 
 
 for guide in GUIDES:

@@ -1,0 +1,63 @@
+# guide.py - runs the code blocks of a document as a reader would.
+#
+# Every line of a ```sh block must exit 0, or N if its comment is "exits N" or starts with "exits N;".
+# A ```yaml, ```crontab, ```sql or ```bash block whose first line is a comment with a file name is written to that file.
+# A block that cannot run here is preceded by "<!-- not run by the guide test: REASON -->".
+import os
+import pwd
+import re
+import subprocess
+import tempfile
+
+import fleet
+import network
+
+BLOCK = re.compile(r"(<!-- not run by the guide test: .* -->\n)?```(\w*)\n((?:.*\n)*?)```")
+
+
+def read(path):
+    with open(os.path.join(fleet.ROOT, path), encoding="utf-8") as file:
+        return file.read()
+
+
+def blocks_of(path, heading=None):
+    """Returns (language, text) of each code block that can run here, in the whole document or under one heading."""
+    text = read(path).split("<!-- not run by the guide test from here on:")[0]
+    if heading:
+        text = text.split(f"## {heading}\n")[1].split("\n##")[0]
+    return [(language, body) for excluded, language, body in BLOCK.findall(text) if not excluded]
+
+
+def follow(path, node, heading=None):
+    """Runs the blocks on `node`, in the fleet's directory `scratch`. Returns the output of the commands."""
+    folder = node.fleet.path("scratch")
+    os.makedirs(folder, exist_ok=True)
+    outputs = []
+    for language, body in blocks_of(path, heading):
+        if os.geteuid() != 0:
+            body = re.sub(r"(--user |user: )root", rf"\g<1>{pwd.getpwuid(os.geteuid()).pw_name}", body)
+        if language == "sh":
+            outputs += [run_line(line, node, folder) for line in body.splitlines()]
+        elif language in ("yaml", "crontab", "sql", "bash"):
+            with open(os.path.join(folder, body.split()[1]), "w", encoding="utf-8") as file:
+                file.write(body)
+    assert outputs, f"{path} has no commands"
+    return "".join(outputs)
+
+
+def run_line(line, node, folder):
+    environment = {**node.fleet.environment, "KATYDID_DIR": node.directory, "KATYDID_PASSPHRASE": "a long passphrase",
+                   "PATH": f"{os.path.dirname(fleet.BINARY)}:{os.environ['PATH']}"}
+    line = line.replace("katydid agent", f"katydid agent --listen {node.listen}:{network.PORT}")
+    expected = re.search(r"# exits (\d+)(;|$)", line)
+    # Output goes to a file because a command started in the background would keep a pipe open.
+    with tempfile.TemporaryFile("w+") as output:
+        status = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=environment, check=False,
+                                stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                timeout=120 * fleet.PATIENCE).returncode
+        output.seek(0)
+        text = output.read()
+    assert status == (int(expected[1]) if expected else 0), f"{line}\nexit {status}\n{text}"
+    if "katydid agent" in line:
+        fleet.wait_until(lambda: node.run("status", status=None).returncode == fleet.DONE, 60, "the agent answers")
+    return text

@@ -1,0 +1,49 @@
+# test_voter_warnings.py - `status`, `doctor`, the metrics and the page in a real browser, while the voters fail one by one.
+import browser
+import fleet
+import fleet_case
+import http_client
+import voter_case
+
+
+class Warnings(voter_case.VoterCase):
+    def assert_reported(self, available, codes):
+        self.wait_available(available)
+        self.assertEqual([code for code in self.findings() if "voter" in code], codes)
+        doctor = self.nas.ask("doctor", status=None)["findings"]
+        self.assertEqual([finding["kind"] for finding in doctor].count("voters"), len(codes))
+        metrics = self.http.fetch("/metrics").body.decode()
+        self.assertIn(f'katydid_voters_available{{node="nas"}} {available}\n', metrics)
+        self.assertIn('katydid_voters_needed{node="nas"} 2\n', metrics)
+
+    def test_voters_fail_one_by_one(self):
+        if browser.missing():
+            self.skipTest(browser.missing())
+        self.set_voters()
+        self.add("pay", "--event", "never", "--node", "nas")
+        self.nas.run("run", "pay", "--wait")
+        self.http, tab = http_client.by_web(self.nas), browser.Browser()
+        self.addCleanup(tab.close)
+        tab.open(self.http)
+        self.assert_reported(3, [])
+        tab.go("#/run/pay")
+        tab.wait("[aria-label=Details]", rf"Voters \w+, .*Fencing token {self.starts('pay')[0].fence}")
+
+        self.pi1.kill()
+        self.assert_reported(2, ["finding_voters_at_risk"])
+        self.assertIn("one more failure", self.nas.run("add", "more", "--event", "never", "--at-most-once", *fleet.USER, "--", "true").stderr)
+        tab.go("#/nodes")
+        tab.wait("[aria-label=Voters]", "2 of 3 can vote.*pi1 .? ?offline")
+        tab.go("#/nodes/pi2")
+        tab.wait("main", "would lose their majority")
+        tab.go("#/")
+        tab.wait(".findings", "missing: pi1.*one more failure")
+
+        self.pi2.kill()
+        self.assert_reported(1, ["finding_voters_no_majority"])
+        tab.wait(".findings", "at-most-once jobs are blocked")
+        self.assertEqual(tab.faults(), [])
+
+
+if __name__ == "__main__":
+    fleet_case.main()
