@@ -190,6 +190,23 @@ static void fill_unrun_row(const struct api *api, const struct history_item *due
     }
 }
 
+// Makes the row of a lost at-most-once run name the start that got the votes, instead of the later claim
+// that found them taken.
+static void show_voted_start(const struct api *api, const struct history_item *due, struct control_run *row)
+{
+    const struct reason_text holder = reason_string(row->reason, "node");
+    row->node = "";
+    for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
+        const char *executor = fleet_node_name(api->fleet, &run->executor);
+        if (strcmp(executor, holder.text) != 0)
+            continue;
+        row->run = run->run;
+        row->node = executor;
+        row->owner = fleet_node_name(api->fleet, &run->owner);
+        row->claimed_ms = run->claimed_ms;
+    }
+}
+
 struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts)
 {
     describe_trigger(api, due, texts->trigger);
@@ -243,6 +260,8 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
+    if (reason_code(row.reason) == REASON_VOTES_TAKEN)
+        show_voted_start(api, due, &row);
     if (due->task_count)
         fill_fanout_row(api, due, run, &row, &texts->reason);
     return row;
