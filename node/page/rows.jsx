@@ -8,7 +8,7 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,claimed,started,ended,is_part,part_count,duplicate_of";
+export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,reason_code,claimed,started,ended,is_part,part_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
@@ -20,7 +20,7 @@ const remarkOf = (run) => [
     run.count > 1 && count(run.count, "due time"),
     run.manual_retry && "manual retry",
     run.duplicate_of && "duplicate run",
-    (run.outcome || run.part_count) && run.reason,
+    (run.outcome || run.part_count) && run.reason_code !== "voted" && run.reason,
 ].filter(Boolean).join("; ");
 
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
