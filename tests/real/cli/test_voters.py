@@ -46,8 +46,11 @@ class Commands(voter_case.VoterCase):
                 (["pi2", "--root", self.nas.operator("ann")], "root key", fleet.FAILED)):
             self.assert_refused(words, "voters", "set", "nas", "pi1", *more, status=status)
         self.assert_refused("voters set", "voters", "nas", "pi1", "pi2", status=fleet.USAGE)
+        far = [self.fleet.join(f"far{i}", self.nas, start=False).name for i in range(3)]
+        self.assert_refused("only 4 of 8 peers", "voters", "set", "nas", "pi1", "pi2")
         self.assertEqual(self.voters(), {})
-        self.nas.run("expel", "absent")
+        for name in ("absent", *far):
+            self.nas.run("expel", name)
 
     def check_round_trip(self):
         nas, number = self.nas, self.nas.status()["authority_number"]

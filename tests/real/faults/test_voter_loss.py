@@ -53,6 +53,9 @@ class Partition(voter_case.VoterCase):
         fleet.wait_until(lambda: wanted <= {start.due_ms for start in self.starts("patient")}, 90, "every due time is caught up")
         self.wait_more_starts("hasty")
         self.assertEqual(nas.ask("why", "hasty", row["due"])["outcome"], "blocked")
+        self.wait_available(3)
+        nas.run("retry", "manual", "--wait")
+        self.assertEqual(nas.runs("anywhere", "--duplicates"), [])
         fleet.wait_until(lambda: not self.findings(), 90, "no problem is left")
         for job in ("anywhere", "hasty", "patient"):
             self.assert_once(job)

@@ -77,7 +77,8 @@ class VoterCase(fleet_case.FleetCase):
         hook = pathlib.Path(self.fleet.path("hook"))
         hook.write_text(f'#!/bin/sh\nset -f; echo $KATYDID_NEWS_SUBJECT: $1 $(cat) >> {self.alerts}\n')
         hook.chmod(0o755)
-        self.nas.run("notify", "add", "hook", f"exec:{hook}", "--after", "1s", "--node", "nas", *fleet.USER)
+        self.alerts.chmod(0o666)  # a channel may run as another user
+        self.nas.run("notify", "add", "hook", f"exec:{hook}", "--after", "1s", "--node", "nas")
 
     def wait_alert(self, job):
         return fleet.wait_until(lambda: [line for line in self.alerts.read_text().splitlines() if line.startswith(f"{job}:")],

@@ -23,9 +23,13 @@ class Warnings(voter_case.VoterCase):
         self.add("pay", "--event", "never", "--node", "nas")
         self.nas.run("run", "pay", "--wait")
         self.http, tab = http_client.by_web(self.nas), browser.Browser()
+        self.addCleanup(self.http.close)
         self.addCleanup(tab.close)
         tab.open(self.http)
         self.assert_reported(3, [])
+        tab.go("#/jobs/pay")
+        tab.wait("[aria-label=Schedule]", "Guarantee at most once")
+        self.assertNotIn("fencing", tab.wait("[aria-label=Runs]", ".* ?ok .*")[0])
         tab.go("#/run/pay")
         tab.wait("[aria-label=Details]", rf"Voters \w+, .*Fencing token {self.starts('pay')[0].fence}")
 
