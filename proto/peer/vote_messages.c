@@ -6,7 +6,6 @@ void vote_wire_row(struct wire *wire, struct vote_row *row)
 {
     ballot_wire_value(wire, &row->value);
     wire_bool(wire, &row->has_failed);
-    wire_bool(wire, &row->is_copy);
 }
 
 void vote_wire_floor(struct wire *wire, struct vote_floor *floor)

@@ -48,7 +48,6 @@ struct vote_seal {           // MESSAGE_SEAL. MESSAGE_SEAL_WANT has only `lists`
 struct vote_row { // a stored vote
     struct ballot_value value;
     bool has_failed; // a receipt was verified
-    bool is_copy;    // copied from another voter, so this one may have voted differently and lost that
 };
 
 struct vote_cursor { // a position in a voter's votes, which are sorted by these fields

@@ -191,28 +191,15 @@ void vote_store_read_page(const struct vote_store *store, struct vote_page *page
                        : (struct vote_cursor){.job = job->id, .date_ms = INT64_MAX};
 }
 
-// Returns true if this voter still has its own vote on that attempt, and so cannot have lost one for `value`.
-static bool has_own_vote(const struct vote_store_job *job, const struct ballot_value *value)
-{
-    for (size_t i = 0; i < job->count; i++) {
-        const struct vote_row *row = &job->items[i].row;
-        if (row->value.date_ms == value->date_ms && !row->is_copy && row->value.attempt == value->attempt &&
-            hash_equal(&row->value.list, &value->list) && hash_equal(&row->value.run, &value->run) &&
-            node_id_equal(&row->value.target, &value->target))
-            return true;
-    }
-    return false;
-}
-
+// Votes that conflict with this voter's own are copied too: it may have lost a vote for them on another disk.
 void vote_store_copy_page(struct vote_store *store, const struct vote_page *page, int64_t until_ms)
 {
     struct vote_store_job *job = vote_store_get(store, &page->cursor.job);
     raise_mark(store, job, MIN_OF(page->mark_ms, until_ms));
     for (size_t i = 0, at; i < page->count; i++) {
-        struct vote_row row = page->rows[i];
-        row.is_copy = true;
-        if (row.value.date_ms > job->mark_ms && row.value.date_ms <= until_ms &&
-            !find(job, &row.value, &at) && !has_own_vote(job, &row.value))
-            vote_store_put(store, job, &row);
+        const struct vote_row *row = &page->rows[i];
+        if (row->value.date_ms > job->mark_ms && row->value.date_ms <= until_ms &&
+            !find(job, &row->value, &at))
+            vote_store_put(store, job, row);
     }
 }

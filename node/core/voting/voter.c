@@ -192,9 +192,7 @@ static const struct vote_row *find_conflict(struct voter *voter, struct vote_sto
             !(row->has_failed || has_receipt(voter, request, &row->value)))
             return row;
         if (!row->has_failed && !request->is_pre_vote)
-            vote_store_put(
-                &voter->store, votes,
-                &(struct vote_row){.value = row->value, .has_failed = true, .is_copy = row->is_copy});
+            vote_store_put(&voter->store, votes, &(struct vote_row){.value = row->value, .has_failed = true});
     }
     return NULL;
 }

@@ -161,6 +161,22 @@ static void forgotten_votes_stay_refused_after_a_reboot_and_a_restore(void **sta
     scenario_end(sim);
 }
 
+// The disk may be from before an earlier restore, after which this voter helped the other value to a
+// majority.
+static void own_vote_does_not_outweigh_a_copied_one(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_node *node = sim->nodes[0], *other = sim->nodes[1];
+    const int64_t date_ms = node->core->self.wall_ms;
+    cast(node, request_of(node, date_ms));
+    cast(other, request_of(other, date_ms));
+    reboot(node, false);
+    sim_run(sim, SECONDS(10));
+    assert_int_equal(pre_vote(node, request_of(node, date_ms)), VOTE_TAKEN);
+    scenario_end(sim);
+}
+
 static void idle_voters_send_nothing(void **state)
 {
     (void)state;
@@ -184,6 +200,7 @@ int main(void)
         cmocka_unit_test(voter_abstains_when_it_cannot_judge),
         cmocka_unit_test(pre_vote_holds_off_a_contender_briefly),
         cmocka_unit_test(forgotten_votes_stay_refused_after_a_reboot_and_a_restore),
+        cmocka_unit_test(own_vote_does_not_outweigh_a_copied_one),
         cmocka_unit_test(idle_voters_send_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
