@@ -20,8 +20,10 @@ static enum control_voter_state state_of(const struct fleet *fleet, const struct
         return fleet_is_expelled(fleet, id) ? CONTROL_VOTER_EXPELLED : CONTROL_VOTER_LEFT;
     if (fleet_is_worker(fleet, id))
         return CONTROL_VOTER_WORKER;
-    if (!fleet_is_counted(fleet, id))
+    if (!fleet_is_counted(fleet, id) || stall_of(fleet, id) == MEMBER_STALL_NO_LINKS)
         return CONTROL_VOTER_OFFLINE;
+    if (stall_of(fleet, id) == MEMBER_STALL_DISK)
+        return CONTROL_VOTER_CANNOT_STORE;
     return ANNOUNCED[fleet_voter(fleet, id).state];
 }
 

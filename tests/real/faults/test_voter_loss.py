@@ -60,6 +60,16 @@ class Partition(voter_case.VoterCase):
         for job in ("anywhere", "hasty", "patient"):
             self.assert_once(job)
 
+    def test_voter_that_answers_only_probes_is_missing(self):
+        self.set_voters()
+        self.add("tick", "--every", "2s", "--prefer", "nas")
+        self.wait_more_starts("tick")
+        self.change_links(self.fleet.network.block_streams, [self.nas])
+        fleet.wait_until(lambda: self.pi1.ask("voters")["available"] == 2, 90, "nas does not count")
+        self.assertEqual(three_nodes.alive_count(self.pi1), 3)
+        self.wait_more_starts("tick")
+        self.assert_once("tick")
+
     def test_list_change_waits_for_the_heal(self):
         side = [self.nas, self.join("new1"), self.join("new2")]
         for node in (self.pi1, self.pi2):  # a slow profile leaves time to act before the partition is noticed
