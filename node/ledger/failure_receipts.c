@@ -9,7 +9,7 @@
 struct receipt {
     struct hash occurrence;
     uint32_t attempt;
-    struct signature signature;
+    struct hash secret;
 };
 
 struct receipts {
@@ -18,14 +18,14 @@ struct receipts {
 };
 
 void receipts_add(struct receipts **receipts, const struct ledger_occurrence *occurrence, uint32_t attempt,
-                  const struct signature *receipt)
+                  const struct hash *receipt)
 {
-    if (memcmp(receipt, &(struct signature){{0}}, sizeof *receipt) == 0)
+    if (hash_is_zero(receipt))
         return;
     if (!*receipts)
         *receipts = base_alloc(1, sizeof **receipts);
     struct receipts *set = *receipts;
-    if (FIND_BY(set->items, set->count, signature, receipt))
+    if (FIND_BY(set->items, set->count, secret, receipt))
         return;
     if (set->count == RECEIPTS_COUNT_MAX)
         SORTED_REMOVE(set->items, set->count, 0);
@@ -33,7 +33,7 @@ void receipts_add(struct receipts **receipts, const struct ledger_occurrence *oc
         (struct receipt){occurrence_id_of(occurrence).hash, attempt, *receipt};
 }
 
-size_t receipts_list(const struct receipts *receipts, const struct hash *occurrence, struct signature *out,
+size_t receipts_list(const struct receipts *receipts, const struct hash *occurrence, struct hash *out,
                      size_t capacity)
 {
     size_t count = 0;
@@ -41,7 +41,7 @@ size_t receipts_list(const struct receipts *receipts, const struct hash *occurre
         for (size_t i = 0; i < receipts->count && count < capacity; i++)
             if (receipts->items[i].attempt == attempt &&
                 hash_equal(&receipts->items[i].occurrence, occurrence))
-                out[count++] = receipts->items[i].signature;
+                out[count++] = receipts->items[i].secret;
     return count;
 }
 

@@ -12,9 +12,9 @@ struct receipts; // opaque; NULL is the empty set
 
 // Adds the receipt for `attempt`, unless it is zero or known.
 void receipts_add(struct receipts **receipts, const struct ledger_occurrence *occurrence, uint32_t attempt,
-                  const struct signature *receipt);
+                  const struct hash *receipt);
 // Writes up to `capacity` receipts of the task, latest attempt first, and returns their number.
-size_t receipts_list(const struct receipts *receipts, const struct hash *occurrence, struct signature *out,
+size_t receipts_list(const struct receipts *receipts, const struct hash *occurrence, struct hash *out,
                      size_t capacity);
 void receipts_free(struct receipts *receipts);
 

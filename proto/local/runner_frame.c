@@ -205,10 +205,17 @@ static void data(struct wire *wire, struct frame *frame)
     wire_rest(wire, &frame->data);
 }
 
+// The highest bit of the size says that a receipt precedes the values.
 static void values(struct wire *wire, struct frame *frame)
 {
-    uint16_t size = (uint16_t)frame->data.size;
+    enum { HAS_RECEIPT = 0x8000 };
+    uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->receipt) ? 0U : HAS_RECEIPT));
     WIRE_NUMBER(wire, size, 2);
+    if (size & HAS_RECEIPT) {
+        WIRE_BYTES(wire, frame->receipt.b);
+        wire_check(wire, !hash_is_zero(&frame->receipt));
+        size ^= HAS_RECEIPT;
+    }
     data(wire, frame);
     wire_check(wire, frame->data.size == size && size <= LIMIT_VALUES_SIZE_MAX &&
                          !values_find_malformed(frame->data));

@@ -200,6 +200,7 @@ struct frame {
     int32_t signal;                            // in an ENDED frame: signal that ended the command, or 0
     uint64_t user_ms, system_ms, memory_bytes; // in an ENDED frame: CPU times and peak memory use
     uint64_t written_bytes, frozen_ms;         // in an ENDED frame: bytes written and time spent frozen
+    struct hash receipt;                       // in an ENDED frame: allows a retry (ballot.h), or zero
     enum frame_signal action;                  // in a SIGNAL frame: what to do to the run
     union {                          // a frame carries at most one of these texts, depending on its kind
         char zone[FRAME_NAME_SIZE];  // in ZONE and ZONE_REQUEST frames: name of the time zone

@@ -12,8 +12,8 @@ enum {
 
 struct vote_request { // MESSAGE_VOTE_WANT
     struct ballot ballot;
-    bool is_pre_vote;                                  // only asks whether the receiver would vote
-    struct signature receipts[VOTE_RECEIPT_COUNT_MAX]; // of earlier attempts
+    bool is_pre_vote;                             // only asks whether the receiver would vote
+    struct hash receipts[VOTE_RECEIPT_COUNT_MAX]; // of earlier attempts
     size_t receipt_count;
 };
 

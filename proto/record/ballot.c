@@ -1,10 +1,11 @@
 #include "proto/record/ballot.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/record/spread_settings.h"
 
-enum { BODY_VOTE = 1, BODY_RECEIPT }; // first byte of the signed body
+enum { ALIAS_SPAN_MS = 26 * 3600 * 1000 }; // largest difference between two UTC offsets
 
 void ballot_wire_date(struct wire *wire, int64_t *date_ms)
 {
@@ -68,9 +69,34 @@ struct hash ballot_value_id(const struct ballot_value *value)
     return hash_tagged("katydid-vote-value-1", buffer_view(&bytes));
 }
 
+struct hash ballot_run_id(int64_t due_ms, const struct hash *cause)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-vote-run-id-1");
+    hasher_add_u64(&hasher, (uint64_t)due_ms);
+    hasher_add(&hasher, cause->b, sizeof cause->b);
+    return hasher_finish(&hasher);
+}
+
+static bool is_scheduled(const struct ballot_value *value)
+{
+    const struct hash run = ballot_run_id(value->date_ms, &(struct hash){{0}});
+    return hash_equal(&run, &value->run);
+}
+
+// No runner dates a scheduled run by anything but its due time. A value that does is ignored, or a hostile
+// node could take the votes for future due times now.
+static bool is_same_run(const struct ballot_value *a, const struct ballot_value *b)
+{
+    if (hash_equal(&a->run, &b->run))
+        return a->date_ms == b->date_ms || !(is_scheduled(a) || is_scheduled(b));
+    return hash_equal(&a->alias, &b->alias) && !hash_equal(&a->alias, &a->run) &&
+           !hash_equal(&b->alias, &b->run) && llabs(a->date_ms - b->date_ms) <= ALIAS_SPAN_MS;
+}
+
 bool ballot_overlaps(const struct ballot_value *a, const struct ballot_value *b)
 {
-    if (!hash_equal(&a->run, &b->run) && !hash_equal(&a->alias, &b->alias))
+    if (!is_same_run(a, b))
         return false;
     return node_id_equal(&a->target, &b->target) || node_id_is_zero(&a->target) ||
            node_id_is_zero(&b->target) ||
@@ -82,65 +108,37 @@ int64_t ballot_fence(const struct ballot_value *value)
     return value->date_ms * LIMIT_ATTEMPT_MAX + value->attempt;
 }
 
-static struct signature sign(const struct buffer *body, const struct envelope_signer *signer)
-{
-    CLEANUP(buffer_deinit) struct buffer envelope = {0};
-    struct signature signature;
-    envelope_sign(signer, ENVELOPE_VOTE, buffer_view(body), &envelope);
-    memcpy(signature.b, envelope.data + ENVELOPE_SIGNATURE_OFFSET, sizeof signature.b);
-    return signature;
-}
-
-static bool verify(const struct buffer *body, const struct fleet_id *fleet, const struct public_key *key,
-                   const struct signature *signature)
-{
-    const struct envelope envelope = {.kind = ENVELOPE_VOTE,
-                                      .version = ENVELOPE_VERSION,
-                                      .signer = node_id_of(key),
-                                      .signature = *signature,
-                                      .body = buffer_view(body)};
-    return envelope_verify(&envelope, fleet, key, NULL) == 0;
-}
-
-static struct buffer vote_body(const struct ballot *ballot)
-{
-    struct buffer body = {0};
-    buffer_add_u8(&body, BODY_VOTE);
-    ballot_encode(ballot, &body);
-    return body;
-}
-
 struct ballot_vote ballot_sign(const struct ballot *ballot, const struct envelope_signer *voter)
 {
-    CLEANUP(buffer_deinit) struct buffer body = vote_body(ballot);
-    return (struct ballot_vote){voter->key, sign(&body, voter)};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct ballot_vote vote = {.key = voter->key};
+    ballot_encode(ballot, &body);
+    envelope_sign(voter, ENVELOPE_VOTE, buffer_view(&body), &envelope);
+    memcpy(vote.signature.b, envelope.data + ENVELOPE_SIGNATURE_OFFSET, sizeof vote.signature.b);
+    return vote;
 }
 
 bool ballot_verify(const struct ballot *ballot, const struct fleet_id *fleet, const struct ballot_vote *vote)
 {
-    CLEANUP(buffer_deinit) struct buffer body = vote_body(ballot);
-    return verify(&body, fleet, &vote->key, &vote->signature);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    ballot_encode(ballot, &body);
+    const struct envelope envelope = {.kind = ENVELOPE_VOTE,
+                                      .version = ENVELOPE_VERSION,
+                                      .signer = node_id_of(&vote->key),
+                                      .signature = vote->signature,
+                                      .body = buffer_view(&body)};
+    return envelope_verify(&envelope, fleet, &vote->key, NULL) == 0;
 }
 
-static struct buffer receipt_body(const struct hash *occurrence, uint32_t attempt)
+void ballot_set_nonce(struct ballot_value *value, const struct hash *receipt)
 {
-    struct buffer body = {0};
-    buffer_add_u8(&body, BODY_RECEIPT);
-    buffer_add(&body, occurrence->b, sizeof occurrence->b);
-    buffer_add_u32(&body, attempt);
-    return body;
+    const struct hash hash = hash_tagged("katydid-vote-nonce-1", bytes_of(receipt->b, sizeof receipt->b));
+    memcpy(value->nonce, hash.b, sizeof value->nonce);
 }
 
-struct signature ballot_sign_receipt(const struct hash *occurrence, uint32_t attempt,
-                                     const struct envelope_signer *executor)
+bool ballot_verify_receipt(const struct ballot_value *failed, const struct hash *receipt)
 {
-    CLEANUP(buffer_deinit) struct buffer body = receipt_body(occurrence, attempt);
-    return sign(&body, executor);
-}
-
-bool ballot_verify_receipt(const struct ballot_value *failed, const struct fleet_id *fleet,
-                           const struct public_key *key, const struct signature *receipt)
-{
-    CLEANUP(buffer_deinit) struct buffer body = receipt_body(&failed->occurrence, failed->attempt);
-    return verify(&body, fleet, key, receipt);
+    struct ballot_value expected;
+    ballot_set_nonce(&expected, receipt);
+    return memcmp(expected.nonce, failed->nonce, sizeof failed->nonce) == 0;
 }

@@ -1,8 +1,11 @@
 // ballot.h - what a voter signs for a start of an at-most-once job, and the receipt for a failed attempt
 // (rule 9).
 //
-// The layouts are fixed, because the runner parses them. Both signatures are those of an envelope of kind
-// ENVELOPE_VOTE, but travel without it.
+// The layouts are fixed, because the runner parses them. A vote is the signature of an envelope of kind
+// ENVELOPE_VOTE, but travels without it.
+//
+// A receipt is a secret of the executor's runner, and the ballot's nonce is its hash. The runner reveals it
+// only if the command fails, so the network process cannot pretend a failure.
 #ifndef PROTO_RECORD_BALLOT_H
 #define PROTO_RECORD_BALLOT_H
 
@@ -24,7 +27,7 @@ struct ballot_value {      // what a voter remembers
     int64_t date_ms;
     uint16_t attempt;
     struct node_id node;               // the executor
-    uint8_t nonce[BALLOT_RANDOM_SIZE]; // stays in the memory of its runner until the start
+    uint8_t nonce[BALLOT_RANDOM_SIZE]; // commits to the receipt; its runner accepts it for one start
 };
 
 struct ballot {
@@ -52,6 +55,8 @@ void ballot_wire_votes(struct wire *wire, struct ballot_votes *votes);
 void ballot_wire_date(struct wire *wire, int64_t *date_ms);
 
 void ballot_encode(const struct ballot *ballot, struct buffer *out);
+// Returns the `run` of a due time, of a cause, or of both. The other argument is zero.
+struct hash ballot_run_id(int64_t due_ms, const struct hash *cause);
 struct hash ballot_value_id(const struct ballot_value *value);
 // Returns true if two values of one job are for the same work: the same task, or the same run split in
 // different ways.
@@ -61,11 +66,8 @@ int64_t ballot_fence(const struct ballot_value *value); // the fencing token
 struct ballot_vote ballot_sign(const struct ballot *ballot, const struct envelope_signer *voter);
 bool ballot_verify(const struct ballot *ballot, const struct fleet_id *fleet, const struct ballot_vote *vote);
 
-// Signs that the command of this attempt has failed on the signer's node.
-struct signature ballot_sign_receipt(const struct hash *occurrence, uint32_t attempt,
-                                     const struct envelope_signer *executor);
-// Returns true if `receipt` says so of the attempt that `failed` names. `key` is that of its node.
-bool ballot_verify_receipt(const struct ballot_value *failed, const struct fleet_id *fleet,
-                           const struct public_key *key, const struct signature *receipt);
+void ballot_set_nonce(struct ballot_value *value, const struct hash *receipt);
+// Returns true if `receipt` proves the failure of the start that `failed` names.
+bool ballot_verify_receipt(const struct ballot_value *failed, const struct hash *receipt);
 
 #endif

@@ -96,7 +96,7 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     // The local time that the due time stands for, in ms since 1970-01-01T00:00:00, by the zone rules of the
     // occurrence's first owner. 0 unless the trigger is a cron expression outside UTC.
     int64_t local_ms;
-    struct signature receipt; // for a retry of an at-most-once job: copied from the failed result
+    struct hash receipt; // for a retry of an at-most-once job: copied from the failed result
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
@@ -141,7 +141,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     // is zero, and it belongs to no attempt (node/core/api/api_summaries.c).
     bool is_summary;
     // For a failed command of an at-most-once job, lets the voters grant a retry (ballot.h); otherwise zero
-    struct signature receipt;
+    struct hash receipt;
     struct ledger_usage usage; // resource usage of the run, or of the first run if the result covers several
 };
 // Returns the claim's index-th due time.

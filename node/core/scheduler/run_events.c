@@ -176,11 +176,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .usage = admission_usage(schedule, run)};
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
-        if ((run->round || job->spec.is_at_most_once) &&
-            ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE)) {
-            const struct occurrence_id id = jobs_occurrence_id(job, &key);
-            result.receipt = ballot_sign_receipt(&id.hash, run->attempt, &schedule->self->signer);
-        }
+        if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
+            result.receipt = ended->receipt;
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
     runs_end(schedule->runs, run);

@@ -23,7 +23,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     const bool is_first = !(due && due->attempt_count) && !jobs_is_task(job, &key->target);
     const int64_t triggered_ms = is_first ? cause_triggered_ms(schedule->sources, job, key) : 0;
     const struct hash definition = run_version_to_claim(schedule->jobs, job, key, attempt, triggered_ms);
-    struct signature receipt = {{0}};
+    struct hash receipt = {{0}};
     if (attempt > 1)
         (void)receipts_list(job->attempts.receipts, &occurrence.hash, &receipt, 1);
     return (struct ledger_claim){

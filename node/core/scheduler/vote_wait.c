@@ -14,6 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/failure_receipts.h"
+#include "node/ledger/occurrence_id.h"
 
 enum {
     PAUSE_MS_MIN = 250, // between rounds; a random part of up to the same length separates contenders
@@ -159,15 +160,44 @@ static void handle_taken(struct schedule *schedule, struct job *job, const struc
         schedule_close(schedule, job, &run->key, LEDGER_LOST, reason);
 }
 
+static bool has_votes(const struct job *job, const struct attempts_key *key, const struct vote_round *round)
+{
+    const struct occurrence_id id = jobs_occurrence_id(job, key);
+    return hash_equal(&id.hash, &round->taken.occurrence);
+}
+
+// Returns true if the votes went to this run under another trigger or schedule, and the history will show its
+// outcome there. Only then may the run be skipped, which raises no alert.
+static bool is_covered(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    struct attempts_key key = run->key;
+    if (has_votes(job, &key, run->round))
+        return false;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (has_votes(job, &due->key, run->round))
+            return due->status >= LEDGER_LOST ||
+                   (due->status == LEDGER_OPEN &&
+                    !fleet_is_offline(schedule->fleet, &run->round->taken.node));
+    }
+    // An executor lacks the records of the other triggers, but the owner follows their runs.
+    for (key.trigger = 0; job->ownership.is_executor && key.trigger < job->trigger_count; key.trigger++)
+        if (has_votes(job, &key, run->round))
+            return true;
+    return false;
+}
+
 void vote_wait_on_failure(struct schedule *schedule, struct job *job, const struct run *run)
 {
     const struct reason reason = vote_round_explain(run->round, schedule->voter);
     const enum reason_code code = reason_code(reason.packed);
     const int64_t limit_ms = until_ms(schedule, job, &run->key, run->attempt, run->ready_ms);
-    if (code == REASON_VOTES_TAKEN) {
+    if (code == REASON_VOTES_TAKEN && is_covered(schedule, job, run)) {
+        const char *holder = fleet_node_name(schedule->fleet, &run->round->taken.node);
+        schedule_close(schedule, job, &run->key, LEDGER_SKIPPED,
+                       reason_make(REASON_VOTES_OTHER_TRIGGER, holder).packed);
+    } else if (code == REASON_VOTES_TAKEN) {
         handle_taken(schedule, job, run, reason.packed);
-    } else if (code == REASON_VOTES_OTHER_TRIGGER) {
-        schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
     } else if (code == REASON_VOTES_TOO_OLD || schedule->self->wall_ms >= limit_ms) {
         schedule_close(schedule, job, &run->key, LEDGER_BLOCKED, reason.packed);
     } else {

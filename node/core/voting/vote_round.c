@@ -145,8 +145,6 @@ struct reason vote_round_explain(const struct vote_round *round, const struct vo
     if (round->state == VOTE_ROUND_WON)
         return reason_make(REASON_VOTED, names_of(round, voter, 1U << VOTE_GRANTED).text,
                            ballot_fence(value));
-    if (count_of(round, VOTE_TAKEN) && !hash_equal(&taken->occurrence, &value->occurrence))
-        return reason_make(REASON_VOTES_OTHER_TRIGGER, holder);
     if (count_of(round, VOTE_TAKEN))
         return reason_make(REASON_VOTES_TAKEN, names_of(round, voter, 1U << VOTE_TAKEN).text, holder,
                            ballot_fence(taken), value->attempt);

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "crdt/directory_node.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -166,13 +165,16 @@ bool voter_pop_own_reply(struct voter *voter, struct buffer *ret_body)
 
 // --- votes ---
 
-static bool has_receipt(const struct voter *voter, const struct vote_request *request,
-                        const struct ballot_value *earlier)
+// Each receipt frees one vote, which bounds the work for a request. `used` is a bit set.
+static bool use_receipt(const struct vote_request *request, const struct ballot_value *earlier,
+                        unsigned *used)
 {
-    const struct directory_node *node = directory_find(&voter->self->directory, &earlier->node);
-    for (size_t i = 0; node && !node->is_revoked && i < request->receipt_count; i++)
-        if (ballot_verify_receipt(earlier, &voter->self->fleet, &node->key, &request->receipts[i]))
+    for (size_t i = 0; i < request->receipt_count; i++) {
+        if (!(*used >> i & 1) && ballot_verify_receipt(earlier, &request->receipts[i])) {
+            *used |= 1U << i;
             return true;
+        }
+    }
     return false;
 }
 
@@ -183,13 +185,14 @@ static const struct vote_row *find_conflict(struct voter *voter, struct vote_sto
 {
     const struct ballot_value *value = &request->ballot.value;
     const struct hash id = ballot_value_id(value);
+    unsigned used = 0;
     for (size_t i = 0; i < votes->count; i++) {
         const struct vote_row *row = &votes->items[i].row;
         if (!ballot_overlaps(&row->value, value) ||
             (hash_equal(&votes->items[i].id, &id) && !row->has_failed))
             continue;
         if (!request->ballot.is_retry || row->value.attempt >= value->attempt ||
-            !(row->has_failed || has_receipt(voter, request, &row->value)))
+            !(row->has_failed || use_receipt(request, &row->value, &used)))
             return row;
         if (!row->has_failed && !request->is_pre_vote)
             vote_store_put(&voter->store, votes, &(struct vote_row){.value = row->value, .has_failed = true});
@@ -236,12 +239,22 @@ static void cast(struct voter *voter, struct vote_store_job *votes, const struct
     vote_store_put(&voter->store, votes, &(struct vote_row){.value = *value});
 }
 
+// Returns true if the node has fewer replies in the queue than there are free places, so that it cannot take
+// them all.
+static bool can_queue_reply(const struct voter *voter, const struct node_id *to)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < voter->reply_count; i++)
+        count += node_id_equal(&voter->replies[i].to, to);
+    return voter->reply_count + count < VOTER_REPLY_COUNT_MAX;
+}
+
 static bool can_judge(const struct voter *voter, const struct ballot *ballot)
 {
     const enum member_voter_state state = state_of(voter);
     const struct job *job = jobs_find(voter->jobs, ballot->job);
     return (state == MEMBER_VOTER_READY || state == MEMBER_VOTER_RECOVERING) && trusts_clock(voter->self) &&
-           hash_equal(&ballot->value.list, &voter->list.id) && voter->reply_count < VOTER_REPLY_COUNT_MAX &&
+           hash_equal(&ballot->value.list, &voter->list.id) && can_queue_reply(voter, &ballot->value.node) &&
            job && job->row && jobs_runs_on(voter->jobs, job, &ballot->value.node);
 }
 

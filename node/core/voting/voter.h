@@ -1,7 +1,7 @@
 // voter.h - this node as a voter for at-most-once jobs (rules 9 and 10).
 //
 // A voter gives its vote on a task to one value, durably before it answers. It votes for a later attempt only
-// after the node of each earlier one has signed that its command failed. Any two majorities share a voter, so
+// after the runner of each earlier one has revealed its failure receipt. Any two majorities share a voter, so
 // a task starts again only after a failure. Unlike in Paxos, no higher ballot can take a vote back, because
 // the proposer is not trusted.
 //

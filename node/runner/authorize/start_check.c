@@ -369,6 +369,9 @@ static int rule_capacity(struct check *check)
 static int rule_at_most_once(struct check *check)
 {
     const struct definition *definition = &check->definition;
+    // Otherwise a replaced version could repeat, without votes, what the current one has run elsewhere.
+    if (check->current_entry && check->current.guarantee == DEFINITION_AT_MOST_ONCE)
+        check->definition.guarantee = DEFINITION_AT_MOST_ONCE;
     if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
         return 0;
     const struct reason obstacle = guarantee_find_obstacle(definition);

@@ -93,7 +93,9 @@ struct processes_run {
     struct run_limits limits; // owned
     bool has_success_codes;   // if false, only exit code 0 is a success
     struct number_list success_codes;
-    bool keeps_background; // the job has `background: keep` (background_processes.h)
+    struct hash receipt;      // of an at-most-once run (proto/record/ballot.h), otherwise zero
+    bool has_output_patterns; // the network process decides whether the command has succeeded
+    bool keeps_background;    // the job has `background: keep` (background_processes.h)
     // Why the script that the job's shell command names cannot be executed, or empty
     struct reason script_error;
     char set_id_program[EXEC_CHECK_SIZE]; // a set-id program that the command uses in vain, or ""

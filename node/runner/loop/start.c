@@ -92,16 +92,18 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
     const struct definition *definition = &check->definition;
     uint64_t limit_ms =
         definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
-    struct processes_run run = {.id = check->run,
-                                .job = check->job_hash,
-                                .authority = authority_of(check),
-                                .reported_ms = now_ms,
-                                .output = -1,
-                                .errors = -1,
-                                .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
-                                .deadline_ms = now_ms + limit_ms,
-                                .grace_ms = definition->grace_ms ? definition->grace_ms
-                                                                 : (uint64_t)DEFINITION_GRACE_MS_DEFAULT};
+    struct processes_run run = {
+        .id = check->run,
+        .job = check->job_hash,
+        .authority = authority_of(check),
+        .reported_ms = now_ms,
+        .output = -1,
+        .errors = -1,
+        .receipt = check->receipt,
+        .has_output_patterns = definition->success_pattern || definition->failure_pattern,
+        .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
+        .deadline_ms = now_ms + limit_ms,
+        .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT};
     run.frame = (struct frame){.kind = FRAME_STARTED,
                                .run = check->run,
                                .start = *check->start,
@@ -121,6 +123,9 @@ void start_deny(struct runner *runner, const struct check *check, uint8_t rule, 
 
 void start_ended(struct runner *runner, struct processes_run *run)
 {
+    if (ledger_status_is(run->frame.status, LEDGER_IS_COMMAND_FAILURE) ||
+        (run->frame.status == LEDGER_OK && run->has_output_patterns))
+        run->frame.receipt = run->receipt;
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));

@@ -10,7 +10,7 @@ int start_check_votes(struct runner *runner, struct check *check)
     if (check->definition.guarantee != DEFINITION_AT_MOST_ONCE || check->is_user_pending)
         return start_check_conditions(runner, check);
     // The conditions held when the challenge was drawn. A second check could waste the votes.
-    if (ballot_box_consume(&runner->ballots, &check->ballot, clock_boottime_ns()))
+    if (ballot_box_consume(&runner->ballots, &check->ballot, clock_boottime_ns(), &check->receipt))
         return 0;
     if (start_check_conditions(runner, check))
         return CHECK_DENIED;

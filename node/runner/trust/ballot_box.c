@@ -13,6 +13,7 @@
 struct ballot_box_entry {
     struct hash id; // of the value as described, whose occurrence id covers the job
     struct ballot ballot;
+    struct hash receipt;
     uint64_t drawn_ns;
     bool has_majority;
 };
@@ -72,7 +73,7 @@ struct ballot ballot_box_describe(const struct ballot_box_start *start, const st
     if (trigger && trigger->kind == DEFINITION_AFTER && trigger->all)
         ballot.value.run = hash_run("join", start->root.time_ms, bytes_of(start->root.cause.b, HASH_SIZE));
     else
-        ballot.value.run = hash_run("run", start->due_ms, bytes_of(occurrence->cause.b, HASH_SIZE));
+        ballot.value.run = ballot_run_id(start->due_ms, &occurrence->cause);
     ballot.value.alias = ballot.value.run;
     if (is_scheduled)
         set_alias(start, &ballot.value);
@@ -91,7 +92,9 @@ void ballot_box_draw(struct ballot_box *box, const struct ballot *described,
     const struct ballot_box_entry *known = find(box, described);
     struct ballot_box_entry entry = {
         .id = ballot_value_id(&described->value), .ballot = *described, .drawn_ns = boottime_ns};
-    memcpy(entry.ballot.value.nonce, known ? known->ballot.value.nonce : random, BALLOT_RANDOM_SIZE);
+    entry.receipt =
+        known ? known->receipt : hash_tagged("katydid-receipt-1", bytes_of(random, BALLOT_RANDOM_SIZE));
+    ballot_set_nonce(&entry.ballot.value, &entry.receipt);
     memcpy(entry.ballot.challenge, random + BALLOT_RANDOM_SIZE, BALLOT_RANDOM_SIZE);
     if (known || box->count == BALLOT_BOX_COUNT_MAX)
         SORTED_REMOVE(box->items, box->count, known ? (size_t)(known - box->items) : 0);
@@ -127,11 +130,13 @@ void ballot_box_add_votes(struct ballot_box *box, const struct authority_log *lo
             box->items[i].has_majority = is_majority(&box->items[i].ballot, &votes, log);
 }
 
-bool ballot_box_consume(struct ballot_box *box, const struct ballot *described, uint64_t boottime_ns)
+bool ballot_box_consume(struct ballot_box *box, const struct ballot *described, uint64_t boottime_ns,
+                        struct hash *ret_receipt)
 {
     const struct ballot_box_entry *entry = find(box, described);
     if (!entry || !entry->has_majority || boottime_ns - entry->drawn_ns > BALLOT_VALID_MS * UINT64_C(1000000))
         return false;
+    *ret_receipt = entry->receipt;
     SORTED_REMOVE(box->items, box->count, (size_t)(entry - box->items));
     return true;
 }

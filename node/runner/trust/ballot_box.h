@@ -41,7 +41,9 @@ void ballot_box_draw(struct ballot_box *box, const struct ballot *described,
                      const uint8_t random[2 * BALLOT_RANDOM_SIZE], uint64_t boottime_ns, struct buffer *out);
 // Verifies the payload of a FRAME_VOTES. Anything but a majority of the current list is ignored.
 void ballot_box_add_votes(struct ballot_box *box, const struct authority_log *log, struct bytes payload);
-// Returns true, and erases the ballot, if it has a majority whose challenge has not expired.
-bool ballot_box_consume(struct ballot_box *box, const struct ballot *described, uint64_t boottime_ns);
+// Returns true, and erases the ballot, if it has a majority whose challenge has not expired. The caller
+// keeps the receipt secret unless the command fails.
+bool ballot_box_consume(struct ballot_box *box, const struct ballot *described, uint64_t boottime_ns,
+                        struct hash *ret_receipt);
 
 #endif

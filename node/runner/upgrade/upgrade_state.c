@@ -105,6 +105,8 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_BYTES(wire, run->authority.command.b);
     WIRE_NUMBER(wire, run->forwarder, 4);
     wire_bool(wire, &run->has_forwarder_failed);
+    WIRE_BYTES(wire, run->receipt.b);
+    wire_bool(wire, &run->has_output_patterns);
 }
 
 // ---- writing ----

@@ -382,6 +382,18 @@ static bool lacks_proof(const struct sim_runner *runner, const struct frame_star
     return true;
 }
 
+static bool needs_votes(const struct sim_runner *runner, const struct frame_start *start,
+                        const struct definition *definition)
+{
+    const struct table_job *row =
+        table_find_job(&runner->table, definition->namespace_name, definition->name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition current = {0};
+    if (!hash_equal(&row->active->id.hash, &start->definition))
+        table_record_definition(row->active, &arena, &current);
+    return definition->guarantee == DEFINITION_AT_MOST_ONCE || current.guarantee == DEFINITION_AT_MOST_ONCE;
+}
+
 static void authorize(struct sim_runner *runner, const struct frame *frame,
                       const struct definition *definition)
 {
@@ -410,7 +422,7 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
         deny(runner, frame, &known.run, &denial);
     else if (lacks_proof(runner, start, definition))
         park(runner, frame, &start->cause_record);
-    else if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+    else if (needs_votes(runner, start, definition))
         sim_votes_start(runner, &known, definition, &occurrence);
     else
         sim_runner_spawn(runner, &known, definition, &occurrence);

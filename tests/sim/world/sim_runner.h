@@ -66,6 +66,7 @@ struct sim_run { // a run, which is also its journal entry
     uint64_t slots, gpus;                // resource demand
     bool is_pinned;                      // the job is not preemptible
     struct hash group;                   // hash of the concurrency group's name and scope, or zero for none
+    struct hash receipt;                 // of an at-most-once run, or zero
     struct frame ended;
 };
 

@@ -237,6 +237,9 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .exit_code = run->end_exit,
                                 .signal = run->end_signal,
                                 .frozen_ms = run->frozen_ms};
+    if (ledger_status_is(run->end_status, LEDGER_IS_COMMAND_FAILURE) ||
+        (run->end_status == LEDGER_OK && run->is_judged))
+        run->ended.receipt = run->receipt;
     if (run->end_reason)
         reason_copy(run->ended.reason, sizeof run->ended.reason, run->end_reason);
     else if (run->work.is_oom)

@@ -71,6 +71,8 @@ static void only_a_receipt_frees_a_vote(void **state)
     struct sim_node *node = sim->nodes[0];
     struct vote_request request = request_of(node, node->core->self.wall_ms);
     struct ballot_value *value = &request.ballot.value;
+    const struct hash receipt = {{1}};
+    ballot_set_nonce(value, &receipt);
     cast(node, request);
     reboot(node, false);
     sim_run(sim, SECONDS(10));
@@ -79,14 +81,9 @@ static void only_a_receipt_frees_a_vote(void **state)
     assert_int_equal(pre_vote(node, request), VOTE_TAKEN);
     value->attempt = 2;
     request.ballot.is_retry = true;
-    request.receipts[request.receipt_count++] =
-        ballot_sign_receipt(&value->occurrence, 1, &sim->nodes[1]->identity->signer);
-    request.receipts[request.receipt_count++] =
-        ballot_sign_receipt(&value->occurrence, 2, &node->identity->signer);
-    request.receipts[request.receipt_count++] = ballot_sign_receipt(&value->run, 1, &node->identity->signer);
+    request.receipts[request.receipt_count++] = (struct hash){{2}};
     assert_int_equal(pre_vote(node, request), VOTE_TAKEN);
-    request.receipts[request.receipt_count++] =
-        ballot_sign_receipt(&value->occurrence, 1, &node->identity->signer);
+    request.receipts[request.receipt_count++] = receipt;
     assert_int_equal(pre_vote(node, request), VOTE_WILLING);
     request.ballot.is_retry = false;
     assert_int_equal(pre_vote(node, request), VOTE_TAKEN);

@@ -24,6 +24,7 @@ static struct frame full_frame(enum frame_kind kind)
                   .clock_offset_ms = -600000},
         .preflight = {{{5}}, {{6}}, 7},
         .cause = {{8}},
+        .receipt = {{9}},
         .ok = true,
         .accepts_starts = true,
         .rule = 4,

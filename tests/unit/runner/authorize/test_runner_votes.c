@@ -58,8 +58,8 @@ static struct ballot expect_ballot(struct support_runner *runner, struct frame_s
 {
     start.sent_boottime_ns = clock_boottime_ns();
     support_runner_send(runner, &(struct frame){.kind = FRAME_START, .start = start});
-    const struct frame *frame =
-        support_runner_wait(runner, 1U << FRAME_BALLOT | 1U << FRAME_STARTED | 1U << FRAME_DENIED);
+    const struct frame *frame = support_runner_wait(runner, 1U << FRAME_BALLOT | 1U << FRAME_STARTED |
+                                                                1U << FRAME_ENDED | 1U << FRAME_DENIED);
     assert_int_equal(frame->kind, FRAME_BALLOT);
     const struct ballot ballot = decode(frame->data);
     assert_int_equal(support_runner_wait(runner, 1U << FRAME_DENIED)->rule, FRAME_RULE_PENDING);
@@ -100,12 +100,50 @@ static void majority_starts_the_run_once(void **state)
     CLEANUP(buffer_deinit) struct buffer output = support_runner_output(runner);
     buffer_add_u8(&output, 0);
     assert_int_equal(strtoll((const char *)output.data, NULL, 10), start.due_ms * 64 + 1);
-    support_runner_wait(runner, 1U << FRAME_ENDED);
+    const struct run_id run = support_runner_wait(runner, 1U << FRAME_ENDED)->run;
+    support_runner_acknowledge(runner, &run);
     send_votes(runner, &ballot, vote(runner, C, &ballot));
     start.attempt = 2;
     assert_true(expect_ballot(runner, start).is_retry);
     start.attempt = 3; // beyond the job's retries, so the voters accept no receipt
     assert_false(expect_ballot(runner, start).is_retry);
+}
+
+static void only_a_failure_reveals_the_receipt(void **state)
+{
+    struct support_runner *runner = *state;
+    static const struct {
+        const char *name, *command, *pattern;
+        enum ledger_status status;
+        bool is_revealed;
+    } CASES[] = {{"ok", "true", NULL, LEDGER_OK, false},
+                 {"killed", "sleep 600", NULL, LEDGER_CANCELLED, false},
+                 {"lost", "sleep 600", NULL, LEDGER_LOST, false},
+                 {"failed", "false", NULL, LEDGER_FAILED, true},
+                 {"pattern", "true", "done", LEDGER_OK, true}};
+    set_voters(runner, A);
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct definition definition = support_runner_definition(runner, CASES[i].name, CASES[i].command);
+        definition.guarantee = DEFINITION_AT_MOST_ONCE;
+        definition.success_pattern = CASES[i].pattern;
+        const struct frame_start start = support_attack_define(runner, &definition);
+        const struct ballot ballot = expect_ballot(runner, start);
+        send_votes(runner, &ballot, vote(runner, C, &ballot));
+        const struct run_id run = support_runner_run(runner, &start);
+        if (CASES[i].status == LEDGER_CANCELLED)
+            support_runner_send(runner,
+                                &(struct frame){.kind = FRAME_SIGNAL, .run = run, .action = FRAME_KILL});
+        if (CASES[i].status == LEDGER_FAILED) // the journal keeps the receipt
+            support_runner_wait(runner, 1U << FRAME_ENDED);
+        if (CASES[i].status == LEDGER_FAILED || CASES[i].status == LEDGER_LOST) {
+            support_runner_stop(runner, SIGKILL);
+            support_runner_start(runner);
+        }
+        const struct frame *ended = support_runner_wait(runner, 1U << FRAME_ENDED);
+        assert_int_equal(ended->status, CASES[i].status);
+        assert_int_equal(ballot_verify_receipt(&ballot.value, &ended->receipt), CASES[i].is_revealed);
+        support_runner_acknowledge(runner, &run);
+    }
 }
 
 static void forged_and_foreign_votes_do_not_count(void **state)
@@ -163,6 +201,66 @@ static void votes_end_with_their_challenge_list_and_runner(void **state)
     assert_memory_not_equal(fresh.value.nonce, ballot.value.nonce, BALLOT_RANDOM_SIZE);
 }
 
+static void replaced_version_without_the_guarantee_needs_votes(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct frame_start start = support_attack_define_plain(runner, "pay");
+    struct definition definition = definition_of(runner);
+    definition.version = 2;
+    definition.replaced = &(struct definition_replaced){start.definition, start.due_ms};
+    definition.replaced_count = 1;
+    (void)support_attack_define(runner, &definition);
+    (void)expect_ballot(runner, start);
+}
+
+static void assert_same_task(struct support_runner *runner, struct frame_start start,
+                             const struct ballot *first)
+{
+    const struct ballot other = expect_ballot(runner, start);
+    assert_true(ballot_overlaps(&other.value, &first->value));
+    assert_int_equal(other.value.date_ms, first->value.date_ms);
+}
+
+static void no_field_of_the_start_makes_a_task_new(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = definition_of(runner);
+    const struct definition_trigger triggers[] = {{.kind = DEFINITION_CRON, .expression = "* * * * *"},
+                                                  definition.triggers[0]};
+    definition.triggers = triggers;
+    definition.trigger_count = COUNT_OF(triggers);
+    definition.zone = "Asia/Tokyo";
+    struct frame_start start = support_attack_define(runner, &definition);
+    support_runner_send(runner, &(struct frame){.kind = FRAME_ZONE_REQUEST, .zone = "Asia/Tokyo"});
+    start.cause = FRAME_QUEUED;
+    start.due_ms -= start.due_ms % 60000;
+    const struct ballot first = expect_ballot(runner, start);
+    struct frame_start other = start;
+    other.due_ms -= other.zone_shift_ms = 60000;
+    assert_same_task(runner, other, &first);
+    other = start;
+    other.trigger = 1;
+    other.attempt = 3;
+    other.generation++;
+    assert_same_task(runner, other, &first);
+    other.cause_record.b[0] = 1;
+    support_attack_denied(runner, &other, 4, "");
+    other = start;
+    other.targeted = true;
+    support_attack_denied(runner, &other, 3, "");
+    other = start;
+    other.task = (struct spread_task){2, 2};
+    support_attack_denied(runner, &other, 3, "");
+    definition.version = definition.schedule_version = 2;
+    definition.fanout = (struct spread){.kind = SPREAD_SHARDS, .count = 2};
+    other.definition = support_attack_define(runner, &definition).definition;
+    assert_same_task(runner, other, &first);
+    assert_true(support_attack_delete(runner, &runner->alice, "pay", 2));
+    definition.incarnation = 3;
+    other.definition = support_attack_define(runner, &definition).definition;
+    assert_same_task(runner, other, &first);
+}
+
 static void fill_in_runs_and_clock_offsets_are_denied(void **state)
 {
     struct support_runner *runner = *state;
@@ -184,6 +282,7 @@ static void majority_expires_and_is_used_up(void **state)
         &(struct ballot_box_start){
             .definition = &definition, .occurrence = &occurrence, .attempt = 1, .due_ms = SUPPORT_WALL_MS},
         &runner->trust.log);
+    struct hash receipt;
     const uint64_t last_ns = UINT64_C(30000000000);
     CLEANUP(ballot_box_deinit) struct ballot_box box = {0};
     CLEANUP(buffer_deinit) struct buffer drawn = {0};
@@ -191,10 +290,10 @@ static void majority_expires_and_is_used_up(void **state)
     const struct ballot ballot = decode(buffer_view(&drawn));
     CLEANUP(buffer_deinit) struct buffer votes = encode_votes(runner, &ballot, vote(runner, C, &ballot));
     ballot_box_add_votes(&box, &runner->trust.log, buffer_view(&votes));
-    assert_false(ballot_box_consume(&box, &described, last_ns + 1));
-    assert_true(ballot_box_consume(&box, &described, last_ns));
+    assert_false(ballot_box_consume(&box, &described, last_ns + 1, &receipt));
+    assert_true(ballot_box_consume(&box, &described, last_ns, &receipt));
     ballot_box_add_votes(&box, &runner->trust.log, buffer_view(&votes));
-    assert_false(ballot_box_consume(&box, &described, last_ns));
+    assert_false(ballot_box_consume(&box, &described, last_ns, &receipt));
 }
 
 // Describes a run of an hourly cron job on a node whose zone has this POSIX rule.
@@ -238,8 +337,11 @@ int main(int argc, char **argv)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(majority_starts_the_run_once),
+        TEST(only_a_failure_reveals_the_receipt),
         TEST(forged_and_foreign_votes_do_not_count),
         TEST(votes_end_with_their_challenge_list_and_runner),
+        TEST(replaced_version_without_the_guarantee_needs_votes),
+        TEST(no_field_of_the_start_makes_a_task_new),
         TEST(fill_in_runs_and_clock_offsets_are_denied),
         TEST(majority_expires_and_is_used_up),
         TEST(one_local_time_is_one_run_under_any_zone_rules),

@@ -96,8 +96,10 @@ static struct buffer form_1(void)
 }
 
 // Size of the fields that the run's section has gained since FORM_1: `values_file`, `authority`, the
-// forwarder
-enum { ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) + 4 + 1 };
+// forwarder, the receipt
+enum {
+    ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) + 4 + 1 + sizeof(struct hash) + 1
+};
 
 // Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
 // after every section.
