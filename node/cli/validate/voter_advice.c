@@ -5,10 +5,16 @@
 #include <string.h>
 
 #include "crdt/voter_list.h"
+#include "node/calendar/due_times.h"
 #include "node/cli/output/print.h"
 #include "node/core/membership/voter_view.h"
+#include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 
-enum { VOTER_COUNT_MIN = 3 };
+enum {
+    VOTER_COUNT_MIN = 3,
+    RETRY_ROW_COUNT_MAX = 1000, // newest rows of the history that are searched before a retry
+};
 
 struct candidate {
     char name[NAME_SIZE];
@@ -92,6 +98,47 @@ int voter_advice_check_repeat(struct client *client, const struct definition *de
     return print_failure("%s is at-most-once and may have run on nodes that this one cannot reach; wait "
                          "until `katydid voters` shows a majority, and check the run again",
                          definition->name);
+}
+
+// Returns true if `other`, which has the same root, has done work that a retry of `run` would repeat.
+static bool is_repair(const struct control_run *other, const struct control_run *run)
+{
+    const enum ledger_status status = run_status_of_reply(other);
+    return status == LEDGER_OK || status == LEDGER_OPEN ||
+           (other->ok_count && !hash_equal(&other->cause, &run->cause) && other->ended_ms > run->ended_ms);
+}
+
+int voter_advice_check_retry(struct client *client, const struct definition *definition,
+                             const struct control_run *run)
+{
+    if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(voter_advice_check_repeat(client, definition));
+    // A dependent job can have several runs with one root, and each that has failed may be repaired.
+    const bool is_dependent = due_count_kind(definition, DEFINITION_AFTER) > 0;
+    size_t failed_count = 0, repair_count = 0;
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
+                                                  .job = run->job,
+                                                  .since_ms = run->root.time_ms,
+                                                  .limit = RETRY_ROW_COUNT_MAX});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *other = &reply.is.run;
+        if (other->is_task || other->root.time_ms != run->root.time_ms ||
+            !hash_equal(&other->root.cause, &run->root.cause))
+            continue;
+        if (is_dependent && other->trigger != OCCURRENCE_RUN_REQUEST)
+            failed_count += run_status_of_reply(other) != LEDGER_OK;
+        else
+            repair_count += is_repair(other, run);
+    }
+    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+        return client_end(client);
+    if (!repair_count || repair_count < failed_count)
+        return COMMAND_DONE;
+    return print_failure(
+        "%s is at-most-once, and another run has already repeated this one; see `katydid runs %s`",
+        name_short_job(run->job), name_short_job(run->job));
 }
 
 void voter_advice_notice_risk(struct client *client)

@@ -14,6 +14,9 @@ int voter_advice_check_job(struct session *session, const struct definition *def
 // Fails if the job is at-most-once and this node sees no majority. A retry or backfill is a new run to the
 // voters, so it must not rest on the history of a minority. Returns a command_status.
 int voter_advice_check_repeat(struct client *client, const struct definition *definition) WARN_UNUSED;
+// The same for a retry of `run`, which also fails if another run has done its work or is doing it.
+int voter_advice_check_retry(struct client *client, const struct definition *definition,
+                             const struct control_run *run) WARN_UNUSED;
 // Warns if the majority is gone, or one more failure would cost it.
 void voter_advice_notice_risk(struct client *client);
 

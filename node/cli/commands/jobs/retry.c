@@ -468,7 +468,7 @@ int commands_retry(const struct command_line *line)
     RETURN_IF_ERROR(job_view_open(&session->client, &session->trust, repeat.run->job, &session->view));
     const struct definition *definition = &session->view.signed_.definition;
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
-    RETURN_IF_ERROR(voter_advice_check_repeat(&session->client, definition));
+    RETURN_IF_ERROR(voter_advice_check_retry(&session->client, definition, repeat.run));
     RETURN_IF_ERROR(run_request_prepare(line, session, request));
     request->root = repeat.run->root;
     request->context = repeat.context;

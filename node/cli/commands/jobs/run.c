@@ -7,6 +7,7 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/instant.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/command_line_parser.h"
@@ -68,11 +69,13 @@ enum {
 };
 
 struct backfill {
+    bool is_at_most_once;
     struct preview preview;
     int64_t from_ms, until_ms;
     struct backfill_due {
         int64_t due_ms;
         bool is_wanted;
+        bool has_ok_tasks;
     } dues[BACKFILL_COUNT_MAX]; // in ascending order
     size_t count;
 };
@@ -133,16 +136,41 @@ static int list_dues(const char *job, struct backfill *backfill)
         return print_failure("%s was due %llu times in that range; at most %d can be requested at once", job,
                              (unsigned long long)count, BACKFILL_COUNT_MAX);
     while (backfill->count < BACKFILL_COUNT_MAX && next_due(backfill, due_ms, &due_ms))
-        backfill->dues[backfill->count++] = (struct backfill_due){due_ms, true};
+        backfill->dues[backfill->count++] = (struct backfill_due){.due_ms = due_ms, .is_wanted = true};
     return COMMAND_DONE;
 }
 
+// For an at-most-once job, a retry counts for the due time that it repeats, and an open run as a success.
 static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
-    bool is_of_schedule = row->trigger != OCCURRENCE_RUN_REQUEST && !row->task_text[0];
-    for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < backfill->count; i++)
-        if (backfill->dues[i].due_ms >= row->due_ms && backfill->dues[i].due_ms <= row->last_due_ms)
-            backfill->dues[i].is_wanted = false;
+    const bool is_manual = row->trigger == OCCURRENCE_RUN_REQUEST;
+    if (row->task_text[0] || (is_manual && (!backfill->is_at_most_once || !hash_is_zero(&row->root.cause))))
+        return;
+    const int64_t first_ms = is_manual ? row->root.time_ms : row->due_ms,
+                  last_ms = is_manual ? first_ms : row->last_due_ms;
+    const bool is_done =
+        row->status == LEDGER_OK || (backfill->is_at_most_once && run_status_of_reply(row) == LEDGER_OPEN);
+    for (struct backfill_due *due = backfill->dues; due < backfill->dues + backfill->count; due++) {
+        if (due->due_ms >= first_ms && due->due_ms <= last_ms) {
+            due->is_wanted &= !is_done;
+            due->has_ok_tasks |= row->ok_count > 0;
+        }
+    }
+}
+
+// A backfill would run all tasks again, including those that have succeeded.
+static int refuse_partly_done(const char *job, const struct backfill *backfill)
+{
+    char text[INSTANT_TEXT_SIZE];
+    for (size_t i = 0; backfill->is_at_most_once && i < backfill->count; i++) {
+        if (!backfill->dues[i].is_wanted || !backfill->dues[i].has_ok_tasks)
+            continue;
+        instant_print(backfill->dues[i].due_ms, text);
+        return print_failure("%s is at-most-once, and some tasks of its run of %s succeeded; finish that run "
+                             "with `katydid retry` first",
+                             name_short_job(job), text);
+    }
+    return COMMAND_DONE;
 }
 
 // Implements --missing: deselects the due times that already have a successful run.
@@ -158,15 +186,16 @@ static int find_missing(struct client *client, const char *job, struct backfill 
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
     if (client->end.exit_status == COMMAND_PARTIAL)
-        return print_failure("some nodes are unreachable, so the history is incomplete; omit --missing to "
-                             "run the whole range");
+        return print_failure("some nodes are unreachable, so the history is incomplete; %s",
+                             backfill->is_at_most_once ? "wait for them, or use `katydid retry`"
+                                                       : "omit --missing to run the whole range");
     if (reason_code(client->end.history_end))
         return print_failure("cannot tell which runs are missing; use a later --from: %s",
                              reason_text(client->end.history_end).text);
     if (rows >= ROW_COUNT_MAX)
         return print_failure(
             "there are too many runs since --from to search for the missing ones; use a later --from");
-    return COMMAND_DONE;
+    return refuse_partly_done(job, backfill);
 }
 
 static size_t count_ranges(const struct backfill *backfill)
@@ -230,7 +259,8 @@ static int run_backfill(const struct command_line *line, struct session *session
         return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
     RETURN_IF_ERROR(read_range(line, backfill));
     RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
-    if (definition->guarantee == DEFINITION_AT_MOST_ONCE && !command_line_has(line, "missing"))
+    backfill->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
+    if (backfill->is_at_most_once && !command_line_has(line, "missing"))
         return print_failure("%s is at-most-once, and a backfill would repeat its successful runs; add "
                              "--missing, which still repeats failed and lost ones",
                              name_short_job(view->job));
@@ -238,7 +268,8 @@ static int run_backfill(const struct command_line *line, struct session *session
     if (command_line_has(line, "missing"))
         RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
     if (count_ranges(backfill) == 0)
-        print_notice("nothing is missing: every run in the range succeeded");
+        print_notice("nothing is missing: every run in the range succeeded%s",
+                     backfill->is_at_most_once ? " or is in progress" : "");
     else if (count_ranges(backfill) > RANGE_COUNT_MAX)
         return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
                              count_ranges(backfill), RANGE_COUNT_MAX);
