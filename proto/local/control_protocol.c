@@ -351,6 +351,7 @@ static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_NAME_OR_EMPTY(33, struct control_queue_entry, group_awaited),
     CODEC_ANY(410, struct control_queue_entry, key_slots),
     CODEC_ANY(411, struct control_queue_entry, is_slot_reserved),
+    CODEC_ANY(412, struct control_queue_entry, awaits_votes),
 };
 
 // Maximum number of counters in the metrics received from another node. It leaves space for later versions to

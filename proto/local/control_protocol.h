@@ -440,6 +440,7 @@ struct control_queue_entry { // one entry in a node's run queue
     char group_awaited[NAME_SIZE];
     uint32_t key_slots;    // slot limit of the signer's key if the run is waiting because of it, otherwise 0
     bool is_slot_reserved; // the run is waiting because the last slot is reserved for keys without limits
+    bool awaits_votes;     // the run is at-most-once and is waiting for a majority of the voters
 };
 
 struct control_count { // see proto/local/metrics_counters.h

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/cli/client/last_run.h"
+#include "node/cli/output/local_time.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
@@ -123,8 +124,9 @@ static struct print_text describe_how(const struct doctor_context *doctor, const
         return print_format("it hit its time limit after %s",
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status = row->status == LEDGER_FAILED && code ? "" : ledger_status_text(row->status);
-    struct print_text how = print_format("%s%s%s%s", status, status[0] && code ? ", " : "",
-                                         doctor_text(doctor, row->reason).text, explain_exit_code(row));
+    struct print_text how = print_format(
+        "%s%s%s%s", status, status[0] && code ? ", " : "",
+        local_time_reason_brief(doctor->zone.zone, row->reason, doctor->now_ms).text, explain_exit_code(row));
     name_trim(how.text);
     return how;
 }

@@ -22,6 +22,7 @@ static const struct {
     const char *before, *after;
 } CAUSES[] = {
     {REASON_LOG_CONDITION_WAIT, false, "it waited for a condition: ", NULL},
+    {REASON_LOG_VOTE_WAIT, false, "", " had to wait for a majority of the voters"},
     {REASON_LOG_CLOCK_SET_FORWARD, true, "the clock of ", " was set forward"},
     {REASON_LOG_CLOCK_SET_BACK, true, "the clock of ", " was set back"},
     {REASON_LOG_SLEPT, true, "", " was asleep or stopped, and caught up when it woke"},
@@ -168,9 +169,9 @@ static void add_waiting(struct doctor_context *doctor, const struct job_facts *f
     const struct report_finding finding = {
         .kind = "late", .job = facts->job, .needs_action = facts->health == HEALTH_OVERDUE};
     report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, entry->node,
-               entry->group[0] ? "" : ", which is at capacity",
+               entry->group[0] || entry->awaits_votes ? "" : ", which is at capacity",
                queue_row_sentence(entry, doctor->now_ms).text);
-    report_command(&doctor->report, "katydid queue");
+    report_command(&doctor->report, "katydid %s", entry->awaits_votes ? "voters" : "queue");
 }
 
 // Mentions the job's jitter. This is not a problem, so only `doctor JOB` shows it.

@@ -28,6 +28,8 @@ static const char *effect_of(const char *problem, bool is_plural)
         return is_plural ? "need attention" : "needs attention";
     if (reason_find(problem, REASON_EARLIER_RUNS_UNKNOWN))
         return is_plural ? "have open runs" : "has open runs";
+    if (reason_find(problem, REASON_NO_MAJORITY))
+        return is_plural ? "are waiting for votes" : "is waiting for votes";
     return is_rate_limited(problem) ? "hit a rate limit" : "will not run";
 }
 

@@ -65,8 +65,18 @@ static struct queue_row_sentence describe_key_limit(const struct control_queue_e
     return sentence;
 }
 
+static struct queue_row_sentence describe_votes(const struct control_queue_entry *run)
+{
+    struct queue_row_sentence sentence;
+    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for a majority of the voters",
+             print_duration((int64_t)run->waited_ms).text);
+    return sentence;
+}
+
 struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms)
 {
+    if (run->awaits_votes)
+        return describe_votes(run);
     if (run->group[0])
         return describe_group(run);
     if (run->key_slots || run->is_slot_reserved)
@@ -121,6 +131,8 @@ struct print_text queue_row_end(const struct control_queue_entry *run, int64_t n
 
 struct print_text queue_row_behind(const struct control_queue_entry *run)
 {
+    if (run->awaits_votes)
+        return print_format("voters");
     if (run->group[0])
         return print_format("group %s", run->group);
     if (run->key_slots || run->is_slot_reserved)

@@ -57,3 +57,8 @@ void wrap_field(const char *title, const char *format, ...)
     FORMAT_TEXT(text, format);
     wrap_line(title, text, terminal_width(title));
 }
+
+int wrap_advice_offset(const char *text, const char *brief)
+{
+    return (int)strlen(brief[0] && strncmp(text, brief, strlen(brief)) == 0 ? brief : text);
+}

@@ -24,4 +24,8 @@ void wrap_format(const char *format, ...) PRINTF_LIKE(1, 2);
 // width.
 void wrap_field(const char *title, const char *format, ...) PRINTF_LIKE(2, 3);
 
+// Returns the offset at which the closing advice of a reason's `text` starts, given its `brief` form
+// (reason_text_brief), or the text's length if there is none. Callers insert details there.
+int wrap_advice_offset(const char *text, const char *brief);
+
 #endif

@@ -141,6 +141,25 @@ int voter_advice_check_retry(struct client *client, const struct definition *def
         name_short_job(run->job), name_short_job(run->job));
 }
 
+// Returns the finding that the voters have no majority, or the empty reason.
+static struct reason find_lost_majority(struct client *client)
+{
+    struct control_reply reply;
+    if (client_query_self(client, &reply) != COMMAND_DONE ||
+        reply.is.status.voters.available >= reply.is.status.voters.needed)
+        return (struct reason){0};
+    return voter_view_check(&reply.is.status.voters);
+}
+
+void voter_advice_notice_wait(struct client *client, const struct definition *definition)
+{
+    if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
+        return;
+    const struct reason finding = find_lost_majority(client);
+    if (finding.packed[0])
+        print_notice("the run has to wait, because %s", reason_text(finding.packed).text);
+}
+
 void voter_advice_notice_risk(struct client *client)
 {
     struct control_reply reply;
@@ -157,10 +176,29 @@ bool voter_advice_is_voter(const struct session *session, const struct node_id *
     return voter_list_find(&list, node) >= 0;
 }
 
+static int count_guaranteed(void *count, const struct job_view *view)
+{
+    *(size_t *)count += view->signed_.definition.guarantee == DEFINITION_AT_MOST_ONCE;
+    return COMMAND_DONE;
+}
+
+int voter_advice_check_demotion(struct session *session, const struct node_id *node, const char *name)
+{
+    size_t count = 0;
+    if (voter_advice_is_voter(session, node))
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, count_guaranteed, &count));
+    if (!count)
+        return COMMAND_DONE;
+    AUTO_FREE char *advice = voter_advice_suggest(session, node);
+    return print_failure("%s is a voter, and a worker cannot vote, so replace it first; %s", name, advice);
+}
+
 void voter_advice_notice_removal(struct session *session, const struct node_id *node, const char *name)
 {
     if (!voter_advice_is_voter(session, node))
         return;
-    AUTO_FREE char *advice = voter_advice_suggest(session, node);
+    AUTO_FREE char *advice = find_lost_majority(&session->client).packed[0]
+                                 ? print_new("the other voters have no majority; see `katydid voters`")
+                                 : voter_advice_suggest(session, node);
     print_notice("%s was a voter for at-most-once jobs, and no node inherits its vote; %s", name, advice);
 }

@@ -17,6 +17,13 @@ int voter_advice_check_repeat(struct client *client, const struct definition *de
 // The same for a retry of `run`, which also fails if another run has done its work or is doing it.
 int voter_advice_check_retry(struct client *client, const struct definition *definition,
                              const struct control_run *run) WARN_UNUSED;
+// Fails if the node, which is to become a worker, is a voter and a job is at-most-once. Returns a
+// command_status.
+int voter_advice_check_demotion(struct session *session, const struct node_id *node,
+                                const char *name) WARN_UNUSED;
+// Prints a notice if the job is at-most-once and a run that is requested now would have to wait for a
+// majority.
+void voter_advice_notice_wait(struct client *client, const struct definition *definition);
 // Warns if the majority is gone, or one more failure would cost it.
 void voter_advice_notice_risk(struct client *client);
 

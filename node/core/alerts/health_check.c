@@ -74,6 +74,13 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     return true;
 }
 
+static int64_t tolerated_wait_ms(const char *vote_problem)
+{
+    const bool all_answer =
+        reason_code(vote_problem) == REASON_NO_MAJORITY && !reason_string(vote_problem, "missing").text[0];
+    return all_answer ? VOTE_WAIT_REBOOT_MS : VOTE_WAIT_REPORT_MS;
+}
+
 // Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
 // channel, a run that lacks a majority, or a run that downstream jobs wait for. No other node can know
 // that, so this one reports the problem whether or not it owns the job. Returns its wall time, or 0 if there
@@ -86,7 +93,7 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         return full_ms;
     }
     const int64_t blocked_ms = vote_wait_since_ms(schedule, job);
-    if (blocked_ms && schedule->self->wall_ms - blocked_ms >= VOTE_WAIT_REPORT_MS) {
+    if (blocked_ms && schedule->self->wall_ms - blocked_ms >= tolerated_wait_ms(job->vote_problem)) {
         reason_append(ret, job->vote_problem);
         return blocked_ms;
     }

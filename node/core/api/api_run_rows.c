@@ -1,6 +1,7 @@
 // api_run_rows.c - turns a collected history into the rows that clients see, and filters them.
 #include "node/core/api/api.h"
 
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/start_time_jitter.h"
@@ -8,6 +9,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/occurrence_id.h"
@@ -92,6 +94,9 @@ static const char *open_reason(const struct api *api, const struct history_item 
     if (job && job->open && job->open->warning &&
         history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !schedule_is_waiting(job, &due->key))
         return job->open->warning;
+    if (job && run && node_id_equal(&run->executor, &api->self->id) &&
+        history_time_ms(due) <= api->self->wall_ms && vote_wait_since_ms(api->ingest->schedule, job))
+        return job->vote_problem;
     return REASON_CONST(CLAIMED);
 }
 

@@ -16,6 +16,7 @@
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/voter_view.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
@@ -600,24 +601,11 @@ static void find_clock_behind(const struct api *api, struct found *found)
                     reason_make(REASON_FINDING_CLOCK_WENT_BACK, until_ms));
 }
 
-// Returns false for a fleet that has no at-most-once job and has become too small for a voter list. Its list
-// can be neither repaired nor deleted, so a warning would never end.
-static bool needs_voters(const struct api *api)
-{
-    size_t peer_count = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
-        peer_count += !node->is_worker && fleet_state_of(api->fleet, &node->id) != FLEET_LEFT;
-    bool is_needed = peer_count >= 3;
-    for (size_t i = 0; !is_needed && i < api->jobs->count; i++)
-        is_needed = api->jobs->items[i]->row && api->jobs->items[i]->spec.is_at_most_once;
-    return is_needed;
-}
-
 static void check_voters(const struct api *api, struct found *found)
 {
     struct voter_view view;
     voter_view_get(api->fleet, &view);
-    if (view.voters.available == view.voters.count || !needs_voters(api))
+    if (view.voters.available == view.voters.count || !vote_wait_has_jobs(api->jobs))
         return;
     const struct reason finding = voter_view_check(&view.voters);
     if (finding.packed[0])

@@ -10,6 +10,7 @@
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/voter_view.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 
@@ -73,7 +74,8 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
                                     .members_suspect = status.members_suspect,
                                     .members_dead = status.members_dead,
                                     .jobs_owned = owned_count,
-                                    .voters_needed = view.voters.needed,
+                                    .voters_needed =
+                                        vote_wait_has_jobs(ingest->jobs) ? view.voters.needed : 0,
                                     .voters_available = view.voters.available,
                                     .zones_differing = (uint32_t)self->zones.differing_count,
                                     .running = (uint32_t)(queue->running_count + queue->frozen_count),

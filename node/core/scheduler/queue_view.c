@@ -12,6 +12,40 @@
 
 #include <string.h>
 
+// A run that lacks votes alternates between two states, and both are shown as waiting: during a round of
+// voting it holds a slot, and between rounds it is not in the run queue at all.
+static bool is_voting(const struct schedule *schedule, const struct run *run)
+{
+    const struct job *job = run->state == RUN_STARTING ? jobs_find(schedule->jobs, run->job) : NULL;
+    return job && job->spec.is_at_most_once && run->entry && run->entry->state == QUEUE_RUNNING;
+}
+
+static bool is_between_rounds(const struct jobs_pending *pending)
+{
+    return pending->awaits_votes && !pending->entry;
+}
+
+static void count_vote_waits(const struct schedule *schedule, struct control_queue *summary)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++)
+        if (is_voting(schedule, schedule->runs->items[i])) {
+            summary->running--;
+            summary->waiting++;
+        }
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        for (size_t k = 0; k < schedule->jobs->items[i]->pending.count; k++)
+            summary->waiting += is_between_rounds(&schedule->jobs->items[i]->pending.items[k]);
+}
+
+static void show_vote_wait(const struct schedule *schedule, int64_t ready_ms, struct control_queue_entry *row)
+{
+    row->state = CONTROL_WAITING;
+    row->awaits_votes = true;
+    row->waited_ms = (uint64_t)MIN_OF(MAX_OF(schedule->self->wall_ms - ready_ms, 0), LIMIT_PERIOD_MS_MAX);
+    row->ran_ms = 0;
+    row->start_ms = row->end_ms = 0;
+}
+
 static void emit_summary(const struct schedule *schedule, const struct queue_view *view)
 {
     const struct queue *queue = &schedule->jobs->queue;
@@ -30,6 +64,7 @@ static void emit_summary(const struct schedule *schedule, const struct queue_vie
                      .waiting = (uint32_t)(queue->waiting_count + queue->gated.count)}};
     for (size_t i = 0; i < schedule->jobs->count; i++)
         reply.is.queue.jobs_owned += schedule->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
+    count_vote_waits(schedule, &reply.is.queue);
     view->emit(view->context, &reply);
 }
 
@@ -37,6 +72,15 @@ static const char *job_name_of(const struct queue_entry *entry)
 {
     return entry->state == QUEUE_WAITING ? ((const struct job *)entry->owner)->name
                                          : ((const struct run *)entry->owner)->job;
+}
+
+static void fill_pending(const struct schedule *schedule, const struct job *job,
+                         const struct jobs_pending *pending, struct control_queue_entry *row)
+{
+    const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
+    row->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
+                         pending->attempt);
+    row->due_ms = pending->key.due_ms;
 }
 
 static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
@@ -47,16 +91,15 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         row->run = run->id;
         row->due_ms = run->key.due_ms;
         row->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
+        if (is_voting(schedule, run))
+            show_vote_wait(schedule, run->ready_ms, row);
         return;
     }
     const struct job *job = entry->owner;
     const struct jobs_pending *pending = job->pending.items;
     while (pending->entry != entry)
         pending++;
-    const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
-    row->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
-                         pending->attempt);
-    row->due_ms = pending->key.due_ms;
+    fill_pending(schedule, job, pending, row);
 }
 
 static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
@@ -127,6 +170,29 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
     view->emit(view->context, &reply);
 }
 
+// Lists up to `limit` runs of the job that are between two rounds of voting. Returns their number.
+static uint32_t emit_vote_waits(const struct schedule *schedule, const struct queue_view *view,
+                                const struct job *job, uint32_t limit)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; job->row && count < limit && i < job->pending.count; i++) {
+        const struct jobs_pending *pending = &job->pending.items[i];
+        if (!is_between_rounds(pending))
+            continue;
+        struct control_reply reply = {
+            .kind = CONTROL_REPLY_QUEUE_ENTRY,
+            .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                               .job = job->name,
+                               .priority = definition_priority(jobs_definition(schedule->jobs, job)),
+                               .behind = ""}};
+        fill_pending(schedule, job, pending, &reply.is.queue_entry);
+        show_vote_wait(schedule, pending->ready_ms, &reply.is.queue_entry);
+        view->emit(view->context, &reply);
+        count++;
+    }
+    return count;
+}
+
 static bool is_in_forecast(const struct forecast *forecast, const struct queue_entry *entry)
 {
     for (size_t i = 0; i < forecast->count; i++)
@@ -161,4 +227,7 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
     for (struct queue_entry *entry = view->job[0] ? NULL : tree_find_first(gated); left && entry;
          entry = tree_find_after(gated, &entry->key), left--)
         emit_entry(schedule, view, &(struct forecast_item){.entry = entry});
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        if (!view->job[0] || schedule->jobs->items[i] == job)
+            left -= emit_vote_waits(schedule, view, schedule->jobs->items[i], left);
 }

@@ -64,6 +64,14 @@ static int64_t until_ms(const struct schedule *schedule, const struct job *job,
     return MIN_OF(MAX_OF(end_ms, ready_ms + VOTE_WAIT_MS_MIN), limit_ms);
 }
 
+bool vote_wait_has_jobs(const struct jobs *jobs)
+{
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i]->row && jobs->items[i]->spec.is_at_most_once)
+            return true;
+    return false;
+}
+
 // --- rounds ---
 
 void vote_wait_on_ballot(struct schedule *schedule, const struct frame *frame)

@@ -14,6 +14,7 @@
 
 struct frame;
 struct job;
+struct jobs;
 struct jobs_pending;
 struct run;
 struct schedule;
@@ -21,8 +22,12 @@ struct schedule;
 enum {
     VOTE_WAIT_MS_MIN = 10000,    // even a job that never catches up waits this long, which covers a restart
     VOTE_WAIT_REPORT_MS = 5000,  // a longer wait makes the job unhealthy
+    VOTE_WAIT_REBOOT_MS = 45000, // the same if all voters answer, as they may only have restarted
     VOTE_WAIT_RESULT_MS = 60000, // longest wait for news from an online node that has the votes
 };
+
+// Returns true if any job is at-most-once. Otherwise missing voters are not reported as a problem.
+bool vote_wait_has_jobs(const struct jobs *jobs);
 
 void vote_wait_on_ballot(struct schedule *schedule, const struct frame *frame);
 // Handles a MESSAGE_VOTE. Returns false if it is malformed.

@@ -258,7 +258,7 @@ static const struct {
     [CLOCK_TRUSTED] = {"clock_trusted", "gauge", "0 while the node's clock is not trusted and it schedules no calendar jobs."},
     [CLOCK_OFFSET] = {"clock_offset_seconds", "gauge", "Offset of the node's clock from the median of the other nodes."},
     [ZONES_DIFFERING] = {"time_zones_differing", "gauge", "Time zones that jobs use and for which nodes have different rules, or none."},
-    [VOTERS_NEEDED] = {"voters_needed", "gauge", "Votes that an at-most-once job needs to start; 0 if the fleet has no voters."},
+    [VOTERS_NEEDED] = {"voters_needed", "gauge", "Votes that an at-most-once job needs to start; 0 if the fleet has no such job or no voters."},
     [VOTERS_AVAILABLE] = {"voters_available", "gauge", "Voters that can vote on a new run, as seen by this node."},
     [OWNED] = {"jobs_owned", "gauge", "Number of jobs that the node schedules."},
     [RUNNING] = {"runs_running", "gauge", "Number of runs in progress on the node, including frozen ones."},

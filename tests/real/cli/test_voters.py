@@ -105,6 +105,7 @@ class Commands(voter_case.VoterCase):
         for job in ("plain", "j0"):
             nas.run("rm", job)
         self.assertEqual([code for code in self.findings() if "voter" in code], [])
+        nas.run("role", "pi2", "worker")
 
 
 class SmallFleet(fleet_case.FleetCase):

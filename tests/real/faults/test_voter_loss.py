@@ -70,6 +70,20 @@ class Partition(voter_case.VoterCase):
         self.wait_more_starts("tick")
         self.assert_once("tick")
 
+    def change_list_in_partition(self, side):
+        """Returns the time of the cut. A node that has noticed the cut rightly refuses the change; then this starts over."""
+        for _ in range(3):
+            self.change_links(self.fleet.network.cut, side)
+            cut_ms = three_nodes.now_ms()
+            answer = self.nas.run("voters", "set", "nas", "new1", "new2", status=None)
+            if answer.returncode == fleet.PARTIAL:
+                return cut_ms
+            self.assertEqual((answer.returncode, set(self.voters())), (fleet.FAILED, {"nas", "pi1", "pi2"}), answer.stderr)
+            self.assertIn("cannot be changed", answer.stderr)
+            self.change_links(self.fleet.network.heal, side)
+            fleet.wait_until(lambda: self.nas.ask("voters")["available"] == 3, 180, "the voters are back")
+        self.skipTest("this machine is too slow to change the list before the partition is noticed")
+
     def test_list_change_waits_for_the_heal(self):
         side = [self.nas, self.join("new1"), self.join("new2")]
         for node in (self.pi1, self.pi2):  # a slow profile leaves time to act before the partition is noticed
@@ -79,9 +93,7 @@ class Partition(voter_case.VoterCase):
         self.set_voters()
         self.add("tick", "--every", "2s")
         self.wait_more_starts("tick")
-        self.change_links(self.fleet.network.cut, side)
-        cut_ms = three_nodes.now_ms()
-        self.nas.run("voters", "set", "nas", "new1", "new2", status=fleet.PARTIAL)
+        cut_ms = self.change_list_in_partition(side)
         fleet.wait_until(lambda: sorted(self.voters()["new1"]["waiting_for"]) == ["pi1", "pi2"], 180, "the missing voters are named")
         self.assertIn("finding_voters_pending", self.findings())
         self.assert_refused("cannot be changed", "voters", "set", "nas", "pi1", "new2")
@@ -119,12 +131,32 @@ class Procedures(voter_case.VoterCase):
         self.join("new1")
         self.join("new2")
         self.assert_refused("--force", "voters", "set", "nas", "new1", "new2")
-        self.follow("The majority is lost for good")
+        self.assertIn("the other voters have no majority", self.follow("The majority is lost for good"))
         self.wait_more_starts("tick")
         fleet.wait_until(lambda: self.nas.ended("pay", "blocked"), 90, "the older run is refused")
         self.assertEqual(self.starts("pay"), [])
         self.nas.run("retry", "pay", "--wait")
         self.assert_once("tick")
+
+    def test_reboot_of_all_voters_is_no_problem(self):
+        self.add("pay", "--event", "go", "--node", "nas")
+        self.pi1.stop()
+        self.pi2.stop()
+        emitted_ms = three_nodes.now_ms()
+        self.nas.run("emit", "go")
+        fleet.wait_until(lambda: self.nas.runs("pay", status=None), 60, "the run is claimed")
+        self.nas.stop()
+        for node in (self.pi1, self.pi2, self.nas):
+            node.start()
+
+        def has_started():
+            problem = self.findings().get("finding_job_problem", {}).get("problem")
+            if problem and three_nodes.now_ms() - emitted_ms < 45000:  # a longer wait is reported
+                self.assertTrue(problem[0]["missing"], problem)
+            return self.starts("pay")
+
+        fleet.wait_until(has_started, 120, "the voters have recovered")
+        self.assert_once("pay")
 
     def test_restore_from_an_old_disk(self):
         pi1, old = self.pi1, self.fleet.path("old-disk")

@@ -74,6 +74,7 @@ class AtMostOnce(voter_case.VoterCase):
         done.touch()
         self.assertRegex(self.wait_alert("pay"), f"lost on {victim} .*katydid retry")
         self.assertEqual(self.nas.ask("why", "pay", status=None)["outcome"], "lost")
+        self.assertIn("is unknown $ katydid why", " ".join(self.nas.run("doctor", "pay", status=None).stdout.split()))
         self.assert_explained("pay")
         victim.start()
         self.wait_available(3)

@@ -46,7 +46,38 @@ class Warnings(voter_case.VoterCase):
         self.pi2.kill()
         self.assert_reported(1, ["finding_voters_no_majority"])
         tab.wait(".findings", "at-most-once jobs are blocked")
+        self.nas.run("run", "pay")
+        tab.go("#/run/pay")
+        tab.wait(".outcome", "waiting.*no majority")
         self.assertEqual(tab.faults(), [])
+
+        for job in ("pay", "more"):
+            self.nas.run("rm", job)
+        self.assertEqual([code for code in self.findings() if "voter" in code], [])
+        self.assertIn('katydid_voters_needed{node="nas"} 0\n', self.http.fetch("/metrics").body.decode())
+
+    def test_waiting_run_is_explained_on_another_node(self):
+        def output(*arguments):
+            return " ".join(self.nas.run(*arguments, status=None).stdout.split())
+
+        self.join("app")
+        self.set_voters()
+        self.add("pay", "--event", "never", "--node", "app")
+        self.add("hasty", "--event", "never", "--node", "nas")
+        self.pi1.freeze()
+        self.pi2.freeze()
+        self.wait_available(1)
+        self.assertIn("has to wait", self.nas.run("run", "pay").stderr)
+        self.assertIn("on nas; see `katydid voters`", output("run", "hasty", "--wait", "--within", "10s"))
+        self.assertIn("on nas; see `katydid voters`", output("why", "hasty"))
+        for command in ("runs", "why", "doctor"):
+            fleet.wait_until(lambda: "so far for a majority" in output(command, "pay"), 60, f"{command} explains the wait")
+        fleet.wait_until(lambda: "pay is waiting for votes" in output("doctor", "pay"), 60, "the job is unhealthy")
+        self.assertRegex(output("queue", "--node", "app"), "0 running, 1 waiting .* pay waiting .* voters$")
+        self.pi1.thaw()
+        self.pi2.thaw()
+        self.wait_starts("pay", 1)
+        fleet.wait_until(lambda: "app had to wait for a majority" in output("doctor", "pay"), 60, "doctor explains the delay")
 
 
 if __name__ == "__main__":

@@ -136,11 +136,8 @@ int commands_role(const struct command_line *line)
     if (is_worker && !has_other_peer(&session.directory, node))
         return print_failure("%s is the only peer, and a fleet needs one; promote another node first",
                              node->name);
-    if (is_worker && voter_advice_is_voter(&session, &node->id)) {
-        AUTO_FREE char *advice = voter_advice_suggest(&session, &node->id);
-        return print_failure("%s is a voter, and a worker cannot vote, so replace it first; %s", node->name,
-                             advice);
-    }
+    if (is_worker)
+        RETURN_IF_ERROR(voter_advice_check_demotion(&session, &node->id, node->name));
     struct node_record record = nodes_record(&session, node);
     record.is_worker = is_worker;
     nodes_sign(&session, &record, session_add(&session));

@@ -35,7 +35,7 @@ static void print_table(const struct control_voters *voters)
 {
     static const char *const HEADINGS[] = {"VOTER", "STATE", ""};
     static const char *const NOTES[CONTROL_VOTER_EXPELLED + 1] = {
-        [CONTROL_VOTER_RECOVERING] = "votes on new runs, but not yet on those from before its start",
+        [CONTROL_VOTER_RECOVERING] = "votes only on runs due since its agent started",
         [CONTROL_VOTER_PENDING] = "cannot use the new list yet",
         [CONTROL_VOTER_CLOCK_UNTRUSTED] = "run `katydid clock` there",
         [CONTROL_VOTER_CANNOT_STORE] = "its disk is full or failing",
@@ -44,11 +44,12 @@ static void print_table(const struct control_voters *voters)
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (const struct control_voter *voter = voters->items; voter < voters->items + voters->count; voter++) {
+        const char *outlook = voter->state == CONTROL_VOTER_RECOVERING ? ", for about 30s" : "";
         grid_add(&grid, voter->name);
         grid_add_colour(&grid, reply_json_voter_states[voter->state],
                         voter->state < CONTROL_VOTER_PENDING ? TERMINAL_GREEN : TERMINAL_RED);
         grid_add_format(&grid, "%s%s%s", NOTES[voter->state] ? NOTES[voter->state] : "",
-                        voter->awaited_count ? "; waiting for " : "",
+                        voter->awaited_count ? "; waiting for " : outlook,
                         voter_view_join(voter->awaited, voter->awaited_count).text);
     }
     grid_sort(&grid);
@@ -137,7 +138,7 @@ static int check_previous(struct session *session, const struct change *change)
                              voters.available, voters.count);
     if (change->is_forced || has_majority)
         return COMMAND_DONE;
-    return print_failure("the voter list cannot be changed here and now, because %s; reconnect the voters "
+    return print_failure("the voter list cannot be changed, because %s; reconnect the voters "
                          "or, only if they are lost for good, use --force",
                          reason_text_brief(voter_view_check(&voters).packed, NULL).text);
 }

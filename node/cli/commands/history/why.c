@@ -287,11 +287,13 @@ static void print_head(const struct inquiry *inquiry)
     const char *trigger = why->is_manual_retry ? "manual retry" : why->trigger_text;
     bool is_dispatched = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
     const struct reason_text reason = local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms);
+    const int size = wrap_advice_offset(
+        reason.text, local_time_reason_brief(inquiry->zone.zone, why->reason, inquiry->now_ms).text);
     AUTO_FREE char *text =
-        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", reason.text,
+        print_new("%s%.*s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", size, reason.text,
                   why->node[0] ? ", on " : "", why->node, is_dispatched ? ", dispatched by " : "",
-                  is_dispatched ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
-                  is_utc ? "" : inquiry->zone.name, trigger[0] ? " by " : "", trigger);
+                  is_dispatched ? why->owner : "", reason.text + size, name_short_job(why->job), due.text,
+                  is_utc ? "" : ", ", is_utc ? "" : inquiry->zone.name, trigger[0] ? " by " : "", trigger);
     wrap_print(text, (struct wrap){strlen(word), 2, terminal_columns(stdout)}, stdout);
     putchar('\n');
     if (inquiry->last_line.text[0])

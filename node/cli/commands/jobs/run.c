@@ -20,6 +20,7 @@
 #include "node/cli/options/run_options.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
+#include "node/cli/output/wrap.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
@@ -285,8 +286,10 @@ static void print_result(const struct control_run *row, const struct task_rows *
     struct print_text took = {""};
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
-    print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "",
-               reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node, took.text);
+    const struct reason_text reason = reason_text(row->reason);
+    const int size = wrap_advice_offset(reason.text, reason_text_brief(row->reason, NULL).text);
+    print_line("%s%s%.*s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "", size,
+               reason.text, row->node[0] ? ", on " : "", row->node, took.text, reason.text + size);
     task_rows_print(tasks);
     if (row->has_run && row->output_bytes)
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
@@ -350,6 +353,7 @@ int run_request_submit(const struct command_line *line, struct session *session,
     int status = put_request(session, request, &id);
     if (status != COMMAND_DONE || session->is_printing)
         return status;
+    voter_advice_notice_wait(&session->client, &session->view.signed_.definition);
     json_t *document =
         is_json ? json_pack("{s:s, s:o}", "name", job, "order", document_hex(&id, sizeof id)) : NULL;
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
