@@ -65,11 +65,11 @@ class Chaos(unittest.TestCase):
         self.check_found(chaos_rules.unlisted_duplicates, self.repeat_a_run()[1])
 
     def test_a_missed_due_time_is_found(self):
-        for job in ("frequent", "pinned", "everywhere", "sharded"):
+        for job in ("frequent", "pinned", "everywhere", "sharded", "voted-frequent", "voted-sharded"):
             self.check_found(chaos_rules.missed_runs, lambda: self.forget(job))
 
     def test_a_lost_request_or_dependent_run_is_found(self):
-        for job in ("on-request", "third-step"):
+        for job in ("on-request", "third-step", "voted-event", "voted-step"):
             self.check_found(chaos_rules.lost_requests, lambda: self.forget(job))
 
     def test_false_history_is_found(self):
@@ -86,6 +86,47 @@ class Chaos(unittest.TestCase):
         self.evidence["end"] += chaos_rules.MEMORY_RUN_MIN_S
         self.evidence["memory"] = [{"bytes": 4e6}] * 9
         self.check_found(chaos_rules.memory_growth, lambda: self.evidence["memory"].extend([{"bytes": 5e6}] * 3))
+
+    def add_fault(self, **facts):
+        """Adds a fault that lasts for the whole run."""
+        self.evidence["faults"].append({"is_condition": False, "begin": 0, "end": 2 * self.evidence["end"], "disabled": [], **facts})
+
+    def test_no_fault_excuses_a_second_start(self):
+        self.add_fault()
+        first = first_execution(self.evidence, "voted-retried")
+        for outcome, attempt, delay, count in (("failed", 2, 1, 0), ("failed", 1, 1, 1), ("failed", 2, -1, 1), ("ok", 2, 1, 1), (None, 2, 1, 1)):
+            self.evidence["executions"] = [{**first, "outcome": outcome, "attempt": 1, "started": 0, "ended": 5},
+                                           {**first, "attempt": attempt, "started": 5 + delay}]
+            self.assertEqual(len(list(chaos_rules.second_starts(self.evidence))), count)
+
+    def test_a_second_start_of_an_event_under_another_due_time_is_found(self):
+        first = first_execution(self.evidence, "voted-event")
+        self.check_found(chaos_rules.second_starts, lambda: self.evidence["executions"].append({**first, "due": 1}))
+
+    def test_a_missed_retry_is_found(self):
+        self.check_found(chaos_rules.missed_retries, lambda: first_execution(self.evidence, "voted-slow").update(outcome="failed"))
+
+    def test_a_fence_out_of_order_is_found(self):
+        for job, change in (("voted-slow", {"fence": 0}), ("voted-calendar", {"fence": 1 << 62}), ("voted-frequent", {"started": 1 << 40})):
+            self.check_found(chaos_rules.fences_out_of_order, lambda: first_execution(self.evidence, job).update(change))
+
+    def test_a_job_that_never_ran_is_found(self):
+        self.check_found(chaos_rules.jobs_never_run, lambda: self.forget("voted-request"))
+
+    def test_a_run_is_required_only_with_a_connected_majority(self):
+        for disabled, is_required in (([], True), (["n3"], False)):
+            self.evidence["faults"] = []
+            self.add_fault(sides=[["n2", "n3"], ["n1", "n4", "n5"]], disabled=disabled)
+            self.assertEqual(any(run[0] == "voted-slow" for run in chaos_rules.required_runs(self.evidence)), is_required)
+
+    def test_a_minority_must_run_ordinary_jobs_and_no_others(self):
+        self.evidence["faults"] = []
+        self.add_fault(sides=[["n1"], ["n2", "n3", "n4", "n5"]])
+        ordinary, voted = ({**first_execution(self.evidence, job), "node": "n1"} for job in ("frequent", "voted-slow"))
+        self.evidence.update(begin=ordinary["due"] - 1, end=ordinary["due"] + 1)
+        for executions, count in (([ordinary], 0), ([{**ordinary, "node": "n2"}], 1), ([ordinary, voted], 1)):
+            self.evidence["executions"] = executions
+            self.assertEqual(len(list(chaos_rules.minority_errors(self.evidence))), count)
 
 
 if __name__ == "__main__":

@@ -2,8 +2,9 @@
 """Runs real agents under random faults, and compares what ran with what should have run and with what they recorded.
 
 A busy fleet has jobs that are due every few seconds. A quiet fleet has only daily, one-time, manual, event and
-dependent jobs, and is left alone between faults until its links have closed. Without --load, a busy fleet of 5 nodes and
-a quiet fleet of 10 run side by side. Needs root. Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
+dependent jobs, and is left alone between faults until its links have closed. Both have ordinary and at-most-once jobs.
+Without --load, a busy fleet of 5 nodes and a quiet fleet of 10 run side by side. Needs root.
+Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
 """
 import argparse
 import concurrent.futures
@@ -45,6 +46,7 @@ class Chaos:
         self.workload = Workload(self.fleet, random.Random(seed))
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.faults, self.memory, self.crashes = [], [], []
+        self.first_voters = ["n2", "n3", f"n{node_count}"]
         self.begin = self.end = None
         self.done = threading.Event()
 
@@ -68,6 +70,7 @@ class Chaos:
             self.fleet.join(f"n{number}", first)
         for node in self.nodes:
             wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
+        first.run("voters", "set", *self.first_voters)
         self.workload.add_standing_jobs(self.load == "busy")
         threading.Thread(target=self._watch_machine, daemon=True).start()
         time.sleep(chaos_rules.SETTLE_S)
@@ -90,7 +93,8 @@ class Chaos:
 
     def _inject(self, fault):
         record = {"kind": fault.__name__, "is_condition": fault in chaos_faults.CONDITIONS, "begin": time.time()}
-        record["disabled"], undo = fault(self.fleet, self.rng)
+        record["disabled"], undo, *facts = fault(self.fleet, self.rng)
+        record.update(*facts)
         return record, undo
 
     def run_faults(self, seconds, names=tuple(chaos_faults.BY_NAME)):
@@ -151,7 +155,7 @@ class Chaos:
                 anchor = job["triggers"][0].get("anchor")
                 facts["anchor"] = history.ms_of(anchor) / 1000 if anchor else 0
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
-                "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs,
+                "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs, "voters": self.first_voters,
                 "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles}
 
     def evidence(self):
@@ -174,7 +178,8 @@ def report(title, evidence):
         lines += [f"    {message}" for message in messages[:12]]
     if any(found.values()):
         lines += ["  faults:"] + [f"    {history.text_of(round(fault['begin'] * 1000))} {fault['end'] - fault['begin']:3.0f} s "
-                                  f"{fault['kind']} {' '.join(fault['disabled'])}" for fault in evidence["faults"]]
+                                  f"{fault['kind']} {fault.get('sides') or fault.get('voters') or ' '.join(fault['disabled'])}"
+                                  for fault in evidence["faults"]]
     print("\n".join(lines), flush=True)
     return not any(found.values())
 

@@ -1,8 +1,12 @@
 # chaos_faults.py - the faults of tools/chaos.
 #
 # Each fault is a function (fleet, rng) -> (names of the nodes that cannot work meanwhile, function that ends the fault).
+# A third value, if present, is a dict of further facts for the judge (chaos_rules.py).
 # The first node is never stopped or killed, so that its memory can be compared over the whole run.
+import os
+import shutil
 import signal
+import subprocess
 import threading
 
 import processes
@@ -19,6 +23,22 @@ def shuffled(fleet, rng):
 
 def victim(fleet, rng):
     return rng.choice(list(fleet.nodes.values())[1:])
+
+
+def sides(fleet, *groups):
+    """Describes a partition into these groups of host indexes."""
+    return {"sides": [[node.name for node in fleet.nodes.values() if node.index in group] for group in groups]}
+
+
+def voters(fleet):
+    """Returns the names in the newest voter list. The first node knows it, because all lists are set there."""
+    return [voter["name"] for voter in fleet.nodes["n1"].ask("voters", status=None)["items"]]
+
+
+def cut_power(node):
+    for pid in (node.runner, *processes.descendants_of(node.runner)):
+        processes.send(pid, signal.SIGKILL)
+    node.agent.wait()
 
 
 # ---- conditions under which all nodes can still talk, directly or through one relay ----
@@ -60,15 +80,17 @@ def loss(fleet, rng):
 def partition(fleet, rng):
     hosts = rng.sample(shuffled(fleet, rng), len(fleet.nodes))
     size = rng.randint(1, len(hosts) // 2)
-    return [], fleet.network.drop(both_ways(hosts[:size], hosts[size:]))
+    return [], fleet.network.drop(both_ways(hosts[:size], hosts[size:])), sides(fleet, hosts[:size], hosts[size:])
 
 
 def switch_off(fleet, _rng):
-    return [], fleet.network.drop([""])
+    return [], fleet.network.drop([""]), {"sides": [[name] for name in fleet.nodes]}
 
 
 def deaf(fleet, rng):
-    return [], fleet.network.drop([f'oifname "port{victim(fleet, rng).index}"'])
+    node = victim(fleet, rng)
+    others = [name for name in fleet.nodes if name != node.name]
+    return [], fleet.network.drop([f'oifname "port{node.index}"']), {"sides": [[node.name], others]}
 
 
 def no_tcp(fleet, rng):
@@ -81,9 +103,7 @@ def no_tcp(fleet, rng):
 def power_cut(fleet, rng):
     """Kills the agent and its jobs. The page cache survives; the simulator covers the loss of unsynced writes."""
     node = victim(fleet, rng)
-    for pid in (node.runner, *processes.descendants_of(node.runner)):
-        processes.send(pid, signal.SIGKILL)
-    node.agent.wait()
+    cut_power(node)
     return [node.name], node.start
 
 
@@ -126,9 +146,31 @@ def drain(fleet, rng):
                                            f"{node.name} is no longer drained")
 
 
+def restored_voter(fleet, rng):
+    """Takes an image of a voter's disk. The voter works on until the fault ends, and then restarts from that image."""
+    node, image = fleet.nodes[rng.choice(sorted(set(voters(fleet)) - {"n1"}))], fleet.path("image")
+    node.freeze()
+    subprocess.run(["cp", "-a", node.directory, image], check=True)
+    node.thaw()
+
+    def restore():
+        cut_power(node)
+        shutil.rmtree(node.directory)
+        os.rename(image, node.directory)
+        node.start()
+    return [node.name], restore, {"restored": node.name}
+
+
+def new_voters(fleet, rng):
+    """Changes the voter list. During a partition, the command may be refused, or take effect only after the heal."""
+    count = rng.choice([3, 3, 5]) if len(fleet.nodes) >= 5 else 3
+    fleet.nodes["n1"].run("voters", "set", *rng.sample(list(fleet.nodes), count), status=None)
+    return [], lambda: None, {"voters": voters(fleet)}
+
+
 CONDITIONS = [firewall, star, missing_link, one_way_link, two_halves, no_udp, loss]
 PARTITIONS = [partition, switch_off, deaf, no_tcp]
-PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain]
+PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters]
 BY_NAME = {fault.__name__: fault for fault in CONDITIONS + PARTITIONS + PROCESS_FAULTS}
 
 

@@ -3,13 +3,16 @@
 #   nodes        the node names
 #   profiles     {node name: profile}; optional
 #   begin, end   the judged period; all times are Unix seconds
-#   faults       [{kind, is_condition, begin, end, disabled: node names}], including stalls of the test machine
+#   faults       [{kind, is_condition, begin, end, disabled: node names}], including stalls of the test machine.
+#                Some also have sides (of a partition: lists of names), voters (the list from then on) or restored (a name).
+#   voters       the first voter list
 #   executions   the witness (chaos_workload.read_witness)
 #   jobs         {name: facts}; a periodic job's facts include `anchor`, one of its due times
 #   requests     [{job, token, at}]: acknowledged commands that must lead to a run
 #   views        {node: {problems, incomplete: job names, rows: {job: rows of `runs`}, duplicates: run ids, logs}}
 #   memory       [{at, bytes}]: private memory of the first node's agent
 import collections
+import itertools
 import math
 import statistics
 
@@ -76,14 +79,41 @@ def working_nodes(evidence, due):
     faults = evidence["faults"]
     if any(due - SETTLE_S < change < due + START_S for fault in faults for change in (fault["begin"], fault["end"])):
         return []
-    disabled = {name for fault in faults if fault["begin"] <= due <= fault["end"] for name in fault["disabled"]}
+    disabled = {name for fault in active_faults(evidence, due) for name in fault["disabled"]}
     return [name for name in evidence["nodes"] if name not in disabled]
 
 
+def active_faults(evidence, at):
+    return [fault for fault in evidence["faults"] if fault["begin"] <= at <= fault["end"]]
+
+
+def voter_lists(evidence, at):
+    """Returns the voter lists that may be in force at this time: the newest, and during a change the one before."""
+    changes = [fault for fault in evidence["faults"] if "voters" in fault and fault["begin"] <= at]
+    lists = [evidence["voters"]] + [fault["voters"] for fault in changes]
+    return lists[sum(fault["end"] + SETTLE_S < at for fault in changes):]
+
+
+def is_majority(names, voters):
+    return 2 * len(set(names) & set(voters)) > len(voters)
+
+
+def has_majority(evidence, due):
+    """Returns True if a majority of the voters is certainly connected at `due`."""
+    faults, working = active_faults(evidence, due), set(working_nodes(evidence, due))
+    if any(fault["is_condition"] for fault in faults) and len(working) < len(evidence["nodes"]):
+        return False  # the disabled node may be the only relay
+    sides = next((fault["sides"] for fault in faults if "sides" in fault), [working])
+    return any(all(is_majority(working & set(side), voters) for voters in voter_lists(evidence, due)) for side in sides)
+
+
 def required_runs(evidence):
-    """Yields the occurrences of periodic jobs that had an eligible node, in the format of occurrences()."""
+    """Yields the occurrences of periodic jobs that had an eligible node, and a majority if they need one, in the format
+    of occurrences()."""
     for name, job in evidence["jobs"].items():
         for due in due_times(evidence, job) if "period_s" in job else []:
+            if job.get("is_at_most_once") and not has_majority(evidence, due):
+                continue
             nodes = [node for node in working_nodes(evidence, due) if job.get("pinned_to", node) == node]
             shards = [str(shard) for shard in range(job["tasks"])] if "tasks" in job else ["-"]
             for node in nodes if job.get("is_per_node") else [None] * bool(nodes):
@@ -100,31 +130,41 @@ def missed_runs(evidence):
 
 
 def lost_requests(evidence):
-    """Every acknowledged event, manual run and new job leads to a run, and every upstream success to a dependent run."""
+    """Every acknowledged event, manual run and new job leads to a run, and every upstream success to a dependent run.
+    A fault may block or lose an at-most-once run."""
+    def is_excused(job, since, until):
+        return evidence["jobs"][job].get("is_at_most_once") and is_disrupted(evidence, since, until + START_S)
+
     tokens = {(execution["job"], execution["token"]) for execution in evidence["executions"]}
     for request in evidence["requests"]:
-        if (request["job"], request["token"]) not in tokens:
+        if (request["job"], request["token"]) not in tokens and not is_excused(request["job"], request["at"], request["at"]):
             yield f"{request['job']} {request['token']}, due {history.text_of(round(request['at'] * 1000))}, never ran"
     for name, job in evidence["jobs"].items():
         followed = {execution["due"] for execution in evidence["executions"] if execution["job"] == name}
         for execution in evidence["executions"]:
-            if execution["job"] == job.get("upstream") and execution["outcome"] == "ok" and execution["due"] not in followed:
+            is_owed = execution["job"] == job.get("upstream") and execution["outcome"] == "ok" and execution["due"] <= evidence["end"]
+            if is_owed and execution["due"] not in followed and not is_excused(name, execution["due"], execution["ended"]):
                 yield f"{name} did not follow {describe(execution)}"
+
+
+def is_erased(evidence, execution):
+    """Returns True if the node's record of this execution was lost when its disk was restored."""
+    return any(fault.get("restored") == execution["node"] for fault in active_faults(evidence, execution["started"]))
 
 
 def unlisted_duplicates(evidence):
     for group in duplicates(evidence):
-        runs = [execution["run"] for execution in group]
+        runs = [execution["run"] for execution in group if not is_erased(evidence, execution)]
         nodes = [name for name, view in evidence["views"].items()
                  if len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"])]
-        if nodes:
+        if nodes and len(runs) > 1:
             yield (f"{describe(group[0])} ran as {', '.join(run[:8] for run in runs)}; "
                    f"`runs --duplicates` lacks some of them on {', '.join(nodes)}")
 
 
 def history_errors(evidence, view):
     executions = {execution["run"]: execution for execution in evidence["executions"]}
-    started = occurrences(evidence)
+    started = {key: group for key, group in occurrences(evidence).items() if not all(is_erased(evidence, run) for run in group)}
     for name, rows in view["rows"].items():
         job, by_due = evidence["jobs"][name], collections.defaultdict(list)
         for due_ms, row in history.due_times(rows):
@@ -172,7 +212,85 @@ def memory_growth(evidence):
         yield f"memory grew from {thirds[1] / 1e6:.1f} MB in the second third to {thirds[2] / 1e6:.1f} MB in the last"
 
 
-RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth]
+# ---- at-most-once jobs ----
+
+def voted_executions(evidence):
+    return [execution for execution in evidence["executions"] if evidence["jobs"].get(execution["job"], {}).get("is_at_most_once")]
+
+
+def voted_pairs(evidence, group_of, order_of):
+    """Groups the executions of each at-most-once job and shard by `group_of`, sorts each group, and yields neighbours."""
+    groups = collections.defaultdict(list)
+    for execution in voted_executions(evidence):
+        groups[execution["job"], execution["shard"], group_of(execution)].append(execution)
+    for group in groups.values():
+        yield from itertools.pairwise(sorted(group, key=order_of))
+
+
+def second_starts(evidence):
+    """An at-most-once task starts again only as a later attempt, after the previous one has failed. No fault excuses it."""
+    for first, second in voted_pairs(evidence, lambda run: run["due"] if run["token"] == "-" else run["token"], lambda run: run["started"]):
+        if not (first["outcome"] == "failed" and first["ended"] <= second["started"] and first["attempt"] < second["attempt"]):
+            yield f"{describe(first)} started again on {second['node']} (attempts {first['attempt']} and {second['attempt']})"
+
+
+def missed_retries(evidence):
+    """A failed attempt of an at-most-once task is retried, unless a fault interferes."""
+    started = occurrences(evidence)
+    for run in voted_executions(evidence):
+        is_last = run["outcome"] == "failed" and run is started[run["job"], run["due"], run["shard"], None][-1]
+        if is_last and run["due"] <= evidence["end"] and not is_disrupted(evidence, run["due"], run["ended"] + START_S):
+            yield f"{describe(run)} failed and was not retried"
+
+
+def overtaken_runs(evidence):
+    """Returns the executions that started right after one of the same job and shard with a higher fencing token."""
+    return [second for first, second in voted_pairs(evidence, lambda _: None, lambda run: run["started"]) if second["fence"] < first["fence"]]
+
+
+def fences_out_of_order(evidence):
+    """The fencing tokens of a job and shard always grow strictly with (due time, attempt). They also grow from start to
+    start, unless a fault has delayed a run: that is the stale run which the token exists to reject."""
+    for first, second in voted_pairs(evidence, lambda _: None, lambda run: (run["due"], run["attempt"])):
+        if not 0 < first["fence"] < second["fence"]:
+            yield f"{describe(second)} has fence {second['fence']}, after {first['fence']}"
+    for run in overtaken_runs(evidence):
+        if not active_faults(evidence, run["due"]) and not is_disrupted(evidence, run["due"], run["started"]):
+            yield f"{describe(run)} started after a run with a higher fence"
+
+
+def jobs_never_run(evidence):
+    """Guards against a fleet that avoids duplicates by starting nothing. One-time jobs are left to lost_requests()."""
+    succeeded = {execution["job"] for execution in voted_executions(evidence) if execution["outcome"] == "ok"}
+    return [f"{name} never succeeded" for name, job in evidence["jobs"].items()
+            if job.get("is_at_most_once") and job["added"] < evidence["begin"] and name not in succeeded]
+
+
+def minorities(evidence, at):
+    """Returns the sides of a partition that have no majority of voters, unless a fault begins or ends near this time."""
+    return [side for fault in active_faults(evidence, at) for side in fault.get("sides", [])
+            if set(side) & set(working_nodes(evidence, at)) and at > fault["begin"] + SETTLE_S + notice_s(evidence, evidence["nodes"])
+            and not any(is_majority(side, voters) for voters in voter_lists(evidence, at))]
+
+
+def required_minority_runs(evidence):
+    return [(name, due, side) for name, job in evidence["jobs"].items() if job.get("needs_no_peer")
+            for due in due_times(evidence, job) for side in minorities(evidence, due)]
+
+
+def minority_errors(evidence):
+    """In a minority, ordinary jobs go on and at-most-once jobs do not start."""
+    started = occurrences(evidence)
+    for name, due, side in required_minority_runs(evidence):
+        if not any(execution["node"] in side for execution in started.get((name, due, "-", None), [])):
+            yield f"{name} due {history.text_of(round(due * 1000))} did not start in the minority {' '.join(side)}"
+    for execution in voted_executions(evidence):
+        if any(execution["node"] in side for side in minorities(evidence, execution["started"])):
+            yield f"{describe(execution)} started without a majority"
+
+
+RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
+         second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors]
 MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed"]
 
 
@@ -185,8 +303,13 @@ def summary(evidence):
     """Returns figures that show how much was judged."""
     faults = evidence["faults"]
     stalls = sum(fault["kind"] == "machine_stall" for fault in faults)
+    lists = [set(record["voters"]) for record in (evidence, *faults) if "voters" in record]
     return (f"{len(evidence['nodes'])} nodes, {(evidence['end'] - evidence['begin']) / 60:.0f} min, "
             f"{len(faults) - stalls} faults, {stalls} stalls of this machine, {len(evidence['executions'])} executions, "
             f"{sum(1 for _ in required_runs(evidence)) + len(evidence['requests'])} required runs, "
             f"{len(duplicates(evidence))} duplicates; memory by third: "
-            + ", ".join(f"{size / 1e6:.1f} MB" for size in memory_by_third(evidence)))
+            + ", ".join(f"{size / 1e6:.1f} MB" for size in memory_by_third(evidence))
+            + f"\n  at most once: {len(voted_executions(evidence))} executions, {len(overtaken_runs(evidence))} overtaken by a newer run, "
+            f"{sum(old != new for old, new in itertools.pairwise(lists))} list changes, "
+            f"{sum('restored' in fault for fault in faults)} restored voters, "
+            f"{len(required_minority_runs(evidence))} ordinary runs required in a minority")

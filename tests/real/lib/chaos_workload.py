@@ -1,5 +1,6 @@
 # chaos_workload.py - the jobs of tools/chaos, and the witness: a file to which every command appends a line when it
 # starts and when it ends. The witness says what really ran, whatever katydid recorded.
+import functools
 import time
 
 import history
@@ -9,7 +10,8 @@ SCRIPT = r"""#!/bin/bash
 # Arguments: the number of half-second steps, and the first attempt that succeeds.
 note() {
     echo "$1 $EPOCHREALTIME $KATYDID_RUN ${KATYDID_JOB#*/} $KATYDID_NODE $KATYDID_DUE" \
-        "${KATYDID_UPSTREAM_RUNS:--} ${KATYDID_SHARD:--} ${TOKEN:-${KATYDID_EVENT_DATA:--}}" >>"${0%/*}/witness"
+        "${KATYDID_UPSTREAM_RUNS:--} ${KATYDID_SHARD:--} ${TOKEN:-${KATYDID_EVENT_DATA:--}}" \
+        "$KATYDID_ATTEMPT ${KATYDID_FENCE:-0}" >>"${0%/*}/witness"
 }
 note start
 echo "first $KATYDID_RUN"
@@ -30,9 +32,10 @@ def read_witness(path):
     executions, latest = [], {}
     with open(path, encoding="ascii") as file:
         for line in file:
-            mark, at, run, job, node, due, upstream, shard, token = line.split()
+            mark, at, run, job, node, due, upstream, shard, token, attempt, fence = line.split()
             if mark == "start":
                 latest[run] = {"run": run, "job": job, "node": node, "shard": shard, "token": token,
+                               "attempt": int(attempt), "fence": int(fence),
                                "due": latest[upstream]["due"] if upstream in latest else history.ms_of(due) / 1000,
                                "started": float(at), "ended": None, "outcome": None}
                 executions.append(latest[run])
@@ -52,7 +55,9 @@ class Workload:
             file.write(SCRIPT)
 
     def add(self, node, name, *options, steps=0, **facts):
-        """Adds a job. `facts`: period_s, tasks, is_per_node, pinned_to, upstream, attempts. Returns True on success."""
+        """Adds a job. `facts`: period_s, tasks, is_per_node, pinned_to, upstream, attempts, is_at_most_once, needs_no_peer.
+        Returns True on success."""
+        options += ("--at-most-once",) if facts.get("is_at_most_once") else ()
         answer = node.run("add", name, *options, *USER, "--", "/bin/bash", self.script, str(steps),
                           str(facts.get("attempts", 1)), status=None)
         if answer.returncode not in (DONE, PARTIAL):
@@ -67,13 +72,17 @@ class Workload:
         def add(*arguments, **facts):
             assert self.add(first, *arguments, **facts), arguments
 
+        add_voted = functools.partial(add, is_at_most_once=True)
         add("on-event", "--event", "ping", "--busy", "queue", steps=1)
         add("on-request", "--cron", NEVER, "--busy", "queue", steps=1)
         add("second-step", "--after", "on-event", "--busy", "queue", steps=1, upstream="on-event")
         add("third-step", "--after", "second-step", "--busy", "queue", upstream="second-step")
+        add_voted("voted-event", "--event", "ping", "--busy", "queue", steps=1)
+        add_voted("voted-request", "--cron", NEVER, "--busy", "queue", steps=1)
+        add_voted("voted-step", "--after", "on-event", "--busy", "queue", upstream="on-event")
         if not is_busy:
             return
-        add("frequent", "--every", "2s", "--busy", "allow", period_s=2)
+        add("frequent", "--every", "2s", "--busy", "allow", period_s=2, needs_no_peer=True)
         add("calendar", "--cron", "*/5 * * * * *", "--busy", "allow", period_s=5)
         add("slow", "--every", "15s", steps=8, period_s=15)
         add("no-rerun", "--every", "10s", "--on-lost", "report", steps=4, period_s=10)
@@ -81,18 +90,26 @@ class Workload:
         add("everywhere", "--every", "10s", "--spread", "all", period_s=10, is_per_node=True)
         add("sharded", "--every", "15s", "--shards", "3", steps=1, period_s=15, tasks=3)
         add("retried", "--every", "20s", "--retry", "2", "--retry-delay", "1s", period_s=20, attempts=2)
+        add_voted("voted-frequent", "--every", "3s", "--busy", "allow", period_s=3)
+        add_voted("voted-calendar", "--cron", "*/5 * * * * *", "--catch-up", "all", "--busy", "queue", period_s=5)
+        add_voted("voted-slow", "--every", "15s", steps=8, period_s=15)
+        add_voted("voted-sharded", "--every", "15s", "--shards", "3", steps=1, period_s=15, tasks=3)
+        add_voted("voted-retried", "--every", "10s", "--retry", "2", "--retry-delay", "1s", period_s=10, attempts=2)
+        add_voted("voted-after-slow", "--after", "slow", "--busy", "queue", upstream="slow")
 
     def request_runs(self, nodes):
-        """Emits an event, requests a manual run, and adds a one-time and a daily job that are due in a few seconds.
+        """Emits an event, requests manual runs, and adds one-time and daily jobs that are due in a few seconds.
         Each command is given on a random one of `nodes`, and must lead to a run if it was acknowledged."""
         token = f"t{len(self.requests)}"
-        for job, *arguments in (("on-event", "emit", "ping", "--data", token),
-                                ("on-request", "run", "on-request", "--env", f"TOKEN={token}")):
+        commands = [(["on-event", "voted-event"], "emit", "ping", "--data", token)]
+        commands += [([job], "run", job, "--env", f"TOKEN={token}") for job in ("on-request", "voted-request")]
+        for jobs, *arguments in commands:
             if self.rng.choice(nodes).run(*arguments, status=None).returncode in (DONE, PARTIAL):
-                self.requests.append({"job": job, "token": token, "at": time.time()})
-        for kind in ("once", "daily"):
+                self.requests += [{"job": job, "token": token, "at": time.time()} for job in jobs]
+        for kind in ("once", "daily", "voted-once"):
             due = int(time.time()) + 8
-            when = ["--at", history.text_of(due * 1000)] if kind == "once" else [
+            when = ["--at", history.text_of(due * 1000)] if kind != "daily" else [
                 "--cron", time.strftime("%-S %-M %-H * * *", time.gmtime(due)), "--timezone", "UTC"]
-            if self.add(self.rng.choice(nodes), f"{kind}-{token}", *when) and time.time() < due - 1:
+            is_added = self.add(self.rng.choice(nodes), f"{kind}-{token}", *when, is_at_most_once=kind == "voted-once")
+            if is_added and time.time() < due - 1:
                 self.requests.append({"job": f"{kind}-{token}", "token": "-", "at": due})
