@@ -21,6 +21,7 @@ BUILD = os.path.join(ROOT, "build", "release")
 os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
+import at_most_once  # noqa: E402
 import failover  # noqa: E402
 import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
@@ -371,6 +372,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure,
+         "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 
 
