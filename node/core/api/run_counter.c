@@ -230,10 +230,13 @@ void run_counter_on_record(struct answer *answer, const struct event_row *row)
 static int64_t find_cutoff_ms(struct answer *answer)
 {
     struct answer_counter *counter = answer->counter;
-    const size_t last = (size_t)answer->limit * 3 / 4 - 1;
     for (size_t i = 0; i < answer->history.count; i++)
         if (!answer->history.items[i].is_task && !answer->history.items[i].key.due_ms)
             add_end(counter, (struct history_page_end){history_time_ms(&answer->history.items[i]), i});
+    size_t run_count = answer->limit;
+    if (answer->history.count > PAGE_TASK_COUNT) // the store may have ended the page early
+        run_count = MIN_OF(run_count, MAX_OF(counter->end_count, (size_t)PAGE_RUN_COUNT_MIN));
+    const size_t last = run_count * 3 / 4 - 1;
     return MAX_OF(counter->end_count > last ? counter->ends[last].at_ms : 0, answer->since_ms - 1);
 }
 
