@@ -201,6 +201,15 @@ static void slots_changed(struct core *core, uint16_t slots)
     fleet_dirty(&core->fleet);
 }
 
+// Records the outcomes that only this node knows, while its peers can still receive them.
+static void prepare_stop(struct core *core)
+{
+    core->self.is_stopping = true;
+    for (size_t i = 0; core->self.drained && i < core->jobs.count; i++)
+        schedule_expire(&core->schedule, core->jobs.items[i]);
+    coalesce_write_all(&core->runs);
+}
+
 static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
@@ -212,6 +221,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_HEARTBEAT:
         // A heartbeat means that the runner has reported all running processes, because it sends those first
         core->self.is_runner_ready = true;
+        if (frame->is_stopping && !core->self.is_stopping)
+            prepare_stop(core);
         core->self.is_stopping = frame->is_stopping;
         become_ready(core);
         return;
@@ -404,7 +415,7 @@ static void handle_event(struct core *core, const struct event *event)
         return;
     case EVENT_STOPPING:
         contact_history_on_stop(&core->fleet);
-        coalesce_write_all(&core->runs);
+        prepare_stop(core);
         return;
     }
 }

@@ -10,6 +10,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/ingest/open_settlement.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -351,18 +352,43 @@ static bool is_fresh(const struct ingest *ingest, const struct history_item *due
     return now_ms < since_ms + RETIRED_GRACE_MS;
 }
 
+// Returns true if the executor has restarted since the claim, so that the attempt no longer waits there.
+static bool has_restarted(const struct ingest *ingest, const struct history_run *run)
+{
+    const uint64_t generation = node_id_equal(&run->executor, &ingest->self->id)
+                                    ? ingest->self->generation
+                                    : fleet_generation(ingest->fleet, &run->executor);
+    return run->generation && run->generation < generation;
+}
+
+// Returns true if the due time's only executor has closed it as part of a range, which is a row of its own.
+static bool is_in_skipped_range(const struct history *history, const struct history_item *due)
+{
+    for (size_t i = 0; due->run_count == 1 && i < history->count; i++) {
+        const struct history_item *range = &history->items[i];
+        if (range->incarnation == due->incarnation &&
+            node_id_equal(&range->skipped_by, &due->runs[0].executor) &&
+            attempts_key_compare_series(&range->key, &due->key) == 0 &&
+            hash_equal(&range->key.cause, &due->key.cause) && range->key.due_ms <= due->key.due_ms &&
+            due->key.due_ms <= range->last_due_ms)
+            return true;
+    }
+    return false;
+}
+
 // Classifies a due time that was claimed but has neither a result nor a skip record.
 static enum claim_state classify_claim(const struct ingest *ingest, const struct answer *answer,
                                        const struct history_item *due)
 {
     enum claim_state state = CLAIM_ABANDONED;
-    if (history_status(due) != LEDGER_OPEN || !due->run_count)
+    if (history_status(due) != LEDGER_OPEN || !due->run_count || is_in_skipped_range(&answer->history, due))
         return CLAIM_SETTLED;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         bool is_offline = fleet_is_offline(ingest->fleet, &run->executor);
+        bool is_dropped = has_restarted(ingest, run) && !settlement_is_incomplete(ingest, answer);
         if (is_running(ingest, answer, run) || is_waiting(ingest, due) ||
-            (!is_offline && is_fresh(ingest, due, run)))
+            (!is_offline && !is_dropped && is_fresh(ingest, due, run)))
             return CLAIM_RUNNING;
         if (is_offline && history_time_ms(due) <= ingest->self->wall_ms)
             state = CLAIM_LOST;

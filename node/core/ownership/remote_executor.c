@@ -19,6 +19,8 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
+enum { HAND_BACK_MS = 60000 }; // how long an at-most-once attempt is returned to its owner
+
 static void send_reply(struct takeovers *takeovers, const struct message_dispatch *message,
                        enum message_dispatch_kind kind)
 {
@@ -150,14 +152,14 @@ static bool has_started(const struct takeovers *takeovers, const struct job *job
     return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
 }
 
-static size_t count_unstarted(const struct job *job, const struct node_id *self)
+static size_t count_unstarted(const struct job *job, const struct node_id *self, bool is_open)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++)
         for (size_t k = 0; k < job->attempts.items[i].attempt_count; k++) {
             const struct attempt *attempt = &job->attempts.items[i].attempts[k];
-            count += attempt->status != LEDGER_OPEN && !attempt->has_started && attempts_is_remote(attempt) &&
-                     node_id_equal(&attempt->executor, self);
+            count += (attempt->status == LEDGER_OPEN) == is_open && !attempt->has_started &&
+                     attempts_is_remote(attempt) && node_id_equal(&attempt->executor, self);
         }
     return count;
 }
@@ -174,7 +176,31 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
     const struct attempts_row *due = attempts_find(&job->attempts, &key);
     return (due && takeover_is_running_here(takeovers, due)) ||
            (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
-           count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
+           count_unstarted(job, &self->id, false) >= EXECUTOR_UNSTARTED_COUNT_MAX;
+}
+
+// Gives up an attempt that this node cannot run. `lost` makes the owner repeat an ordinary attempt, but is
+// final for an at-most-once job. Such an attempt is refused instead, so that the owner assigns it again under
+// the same number. The time limit ends that if the owner finds no other node.
+static void give_up(struct takeovers *takeovers, struct job *job, const struct message_dispatch *message,
+                    const char *obstacle)
+{
+    const struct ledger_claim *claim = &message->claim;
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    attempts_claim(&job->attempts, claim);
+    const struct attempts_row *due = attempts_find(&job->attempts, &key);
+    const struct attempt *ended = attempts_last_ended(due);
+    const int64_t since_ms = MAX_OF(due->earliest_claim_ms, ended ? ended->ended_ms : 0);
+    // A node that accepts no work is not chosen again, so it needs no limit.
+    const bool may_refuse =
+        !fleet_takes_work(takeovers->fleet) || takeovers->self->wall_ms - HAND_BACK_MS < since_ms;
+    // The count keeps a hostile owner from filling the table with open claims.
+    if (job->spec.is_at_most_once && may_refuse &&
+        count_unstarted(job, &takeovers->self->id, true) <= EXECUTOR_UNSTARTED_COUNT_MAX)
+        send_reply(takeovers, message, MESSAGE_DISPATCH_REFUSED);
+    else
+        close_unstarted(takeovers, job, claim,
+                        &(struct ledger_result){.status = LEDGER_LOST, .reason = obstacle});
 }
 
 // Handles the owner's request to start or cancel an attempt on this node. If the attempt cannot run, this
@@ -202,8 +228,7 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
     } else if (!obstacle) {
         accept_attempt(takeovers, job, message);
     } else if (message->is_overdue) {
-        close_unstarted(takeovers, job, claim,
-                        &(struct ledger_result){.status = LEDGER_LOST, .reason = obstacle});
+        give_up(takeovers, job, message, obstacle);
     }
 }
 

@@ -234,6 +234,18 @@ static void close_edited(struct schedule *schedule, struct job *job, const struc
         schedule_close(schedule, job, &pending->key, LEDGER_MISSED, REASON_CONST(VERSION_UNUSABLE));
 }
 
+// Returns true if the attempt is part of a block of claims that a drained node would leave behind, with no
+// other node to take them over. Only this node knows that they did not start. Claims that the catch-up policy
+// may still need are kept.
+static bool is_stranded(const struct schedule *schedule, const struct job *job,
+                        const struct jobs_pending *pending)
+{
+    return schedule->self->is_stopping && schedule->self->drained && pending->step_ms &&
+           pending->cause == FRAME_SCHEDULED && job->suspension &&
+           job->suspension->status == LEDGER_BLOCKED &&
+           jobs_definition(schedule->jobs, job)->catch_up != DEFINITION_CATCH_UP_ALL;
+}
+
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
@@ -242,7 +254,7 @@ void schedule_expire(struct schedule *schedule, struct job *job)
         return;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        if (is_too_late(schedule, job, &pending)) {
+        if (is_too_late(schedule, job, &pending) || is_stranded(schedule, job, &pending)) {
             close_late(schedule, job, &pending);
         } else if (is_unwanted_retry(schedule, job, &pending)) {
             schedule_skip(schedule, job, &pending, reason_make(REASON_RETRY_REMOVED, pending.attempt).packed);
