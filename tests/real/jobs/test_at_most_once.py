@@ -83,10 +83,21 @@ class AtMostOnce(voter_case.VoterCase):
         self.assertEqual(self.starts("pay"), [first])
         self.assert_explained("pay")
         self.assertEqual(self.nas.runs("pay", "--duplicates"), [])
-        self.nas.run("retry", "pay", "--wait")
+        self.assertNotIn("may still be running", self.nas.run("retry", "pay", "--wait").stderr)
         _, second = self.starts("pay")
         self.assertEqual(second.due_ms, first.due_ms)
         self.assertGreater(second.fence, first.fence)
+
+    def test_retry_warns_that_an_offline_node_may_still_run_the_job(self):
+        self.set_voters()
+        self.add("pay", "--event", "go", "--not-node", "nas", then="exec sleep 600")
+        self.nas.run("emit", "go")
+        first, = self.wait_starts("pay", 1)
+        self.fleet.node(first.node).kill()
+        self.wait_state(first.node, "offline")
+        fleet.wait_until(lambda: self.nas.ask("why", "pay", status=None)["outcome"] == "lost", 90, "the run is lost")
+        self.assertIn(f"{first.node} is offline and may still be running pay", self.nas.run("retry", "pay").stderr)
+        self.wait_starts("pay", 2)
 
 
 if __name__ == "__main__":

@@ -441,6 +441,34 @@ static int choose_tasks(struct repeat *repeat)
     return COMMAND_DONE;
 }
 
+// Returns true if the row was declared lost without a result from the node that may have started it.
+static bool is_presumed_lost_on(const struct control_run *row, const char *node)
+{
+    const enum reason_code code = reason_code(row->reason);
+    return row->status == LEDGER_LOST &&
+           (code == REASON_VOTES_TAKEN || code == REASON_EXECUTOR_DIED || code == REASON_NODE_UNREACHABLE ||
+            code == REASON_OUTCOME_UNKNOWN) &&
+           strcmp(reason_string(row->reason, "node").text, node) == 0;
+}
+
+// Warns of each offline node that may still be executing the run or one of its tasks.
+static int warn_of_offline_nodes(struct repeat *repeat)
+{
+    struct client *client = &repeat->session.client;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_MEMBER, &reply);) {
+        const struct control_member *member = &reply.is.member;
+        bool is_lost = is_presumed_lost_on(repeat->run, member->name);
+        for (size_t i = 0; i < repeat->tasks.count; i++)
+            is_lost |= is_presumed_lost_on(&repeat->tasks.rows[i], member->name);
+        if (is_lost && member->state != CONTROL_ALIVE && member->state != CONTROL_LEFT)
+            print_notice("%s is offline and may still be running %s; a retry does not stop that run, so "
+                         "check the node",
+                         member->name, repeat->job);
+    }
+    return client_end(client);
+}
+
 // Shows what is about to be signed, because the agent has chosen it, and not the user.
 static void print_request(const struct repeat *repeat)
 {
@@ -494,6 +522,8 @@ int commands_retry(const struct command_line *line)
         RETURN_IF_ERROR(
             sign_check(&session->signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
     }
+    if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
+        RETURN_IF_ERROR(warn_of_offline_nodes(&repeat));
     if (!command_line_has(line, "json") && !session->is_printing)
         print_request(&repeat);
     return run_request_submit(line, session, request);
