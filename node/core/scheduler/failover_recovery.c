@@ -16,6 +16,7 @@
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -123,6 +124,12 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     const struct attempts_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled && run_version_is_of_schedule(job, key);
+    // An at-most-once run waits for a majority for as long as its event or request is valid.
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &key->cause);
+    if (event && job->spec.is_at_most_once)
+        return MAX_OF(event->expires_ms - plan->first_ms, (int64_t)CAUSE_LATE_MS);
+    if (!plan->may_have_run && vote_wait_lacks_cause(schedule, job, key))
+        return DEFINITION_WAIT_LIMIT_MS_MAX;
     // A run triggered by a boot may start later than one triggered by another event, because the agent may
     // start long after the machine boots.
     if (attempts_is_event(key))
@@ -289,6 +296,9 @@ static void execute_plan(struct schedule *schedule, struct job *job, const struc
     else if (plan->is_lost)
         event_log_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                       fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
+    // No higher attempt will supersede this assignment, so it would keep the job busy once its node is back.
+    if (plan->open && next_attempt(plan) == plan->attempt)
+        attempts_find_attempt(due, &plan->open->run)->running = (struct ledger_epoch){0};
     if (status != LEDGER_OPEN) {
         // No further attempt will be made. The last result, if there is one, was not final, so the job's
         // health, its downstream jobs and a fan-out run are still waiting for a record.

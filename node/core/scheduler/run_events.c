@@ -522,11 +522,11 @@ static void check_start(struct schedule *schedule, struct run *run)
     // Do not resend START before the due time, which can be in the future again if the clock was set back.
     // For calendar jobs, compare with the uncorrected clock, as the runner does.
     int64_t correction_ms =
-        is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
+        job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
-    if (!run->is_refused || is_early)
+    if (!run->is_refused || (is_early && (is_ours || run->key.due_ms > schedule->self->wall_ms)))
         return;
-    if (run->round) {
+    if (run->round && !is_early) {
         check_votes(schedule, run);
         return;
     }

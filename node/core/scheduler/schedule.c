@@ -395,6 +395,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
     if (schedule_may_start(schedule, job)) {
         for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++)
             claim_trigger(schedule, job, &job->triggers[i]);
+        vote_wait_for_causes(schedule, job);
         admit_pending(schedule, job);
         fanout_advance(schedule, job);
     }

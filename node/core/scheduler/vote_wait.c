@@ -266,3 +266,40 @@ bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
     }
     return false;
 }
+
+bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_key *key)
+{
+    if (!job->spec.is_at_most_once)
+        return false;
+    if (key->trigger != OCCURRENCE_RUN_REQUEST)
+        return attempts_is_event(key) &&
+               run_version_trigger_kind(schedule->jobs, job, key) == DEFINITION_EVENT &&
+               !event_set_find(&schedule->self->events, &key->cause);
+    // Tasks and retries may outlive their request.
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    return !jobs_is_task(job, &key->target) && !(due && attempts_last_attempt(due) > 1) &&
+           !table_find_run_request(&schedule->self->table, &(struct record_id){key->cause});
+}
+
+void vote_wait_for_causes(struct schedule *schedule, struct job *job)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    for (size_t i = job->spec.is_at_most_once ? job->pending.count : 0; i-- > 0;) {
+        struct jobs_pending pending = job->pending.items[i];
+        if (pending.entry || pending.awaits_votes || pending.taken_ms || pending.start_ms > wall_ms ||
+            !vote_wait_lacks_cause(schedule, job, &pending.key))
+            continue;
+        (void)jobs_remove_pending(schedule->jobs, job, i);
+        pending.ready_ms = condition_ready_ms(schedule, &pending);
+        pending.start_ms = wall_ms + PAUSE_MS_MIN;
+        pending.is_held = true;
+        pending.cause = FRAME_QUEUED;
+        if (wall_ms < pending.ready_ms + VOTE_WAIT_CAUSE_MS)
+            jobs_add_pending(job, &pending);
+        else
+            schedule_close(schedule, job, &pending.key, LEDGER_MISSED,
+                           attempts_is_event(&pending.key) ? REASON_CONST(CAUSE_EXPIRED)
+                                                           : REASON_CONST(NO_NODE_FOR_REQUEST));
+    }
+}

@@ -12,6 +12,7 @@
 
 #include "proto/base/ids.h"
 
+struct attempts_key;
 struct frame;
 struct job;
 struct jobs;
@@ -24,6 +25,7 @@ enum {
     VOTE_WAIT_REPORT_MS = 5000,  // a longer wait makes the job unhealthy
     VOTE_WAIT_REBOOT_MS = 45000, // the same if all voters answer, as they may only have restarted
     VOTE_WAIT_RESULT_MS = 60000, // longest wait for news from an online node that has the votes
+    VOTE_WAIT_CAUSE_MS = 30000,  // longest wait for the event or run request of a claimed run
 };
 
 // Returns true if any job is at-most-once. Otherwise missing voters are not reported as a problem.
@@ -44,5 +46,11 @@ bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct j
 int64_t vote_wait_since_ms(const struct schedule *schedule, const struct job *job);
 // Returns true if a run of the job is waiting for votes, or is late because it had to.
 bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job);
+// Returns true if the run is at-most-once and this node lacks its event or run request. After a partition,
+// the claim of a waiting run can arrive first.
+bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_key *key);
+// Postpones such attempts for up to VOTE_WAIT_CAUSE_MS, and then records them as `missed`.
+void vote_wait_for_causes(struct schedule *schedule, struct job *job);
 
 #endif
