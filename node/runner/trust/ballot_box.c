@@ -77,6 +77,9 @@ struct ballot ballot_box_describe(const struct ballot_box_start *start, const st
     ballot.value.alias = ballot.value.run;
     if (is_scheduled)
         set_alias(start, &ballot.value);
+    // An ordinary upstream job can run one due time under two schedule versions, and so under two ids.
+    else if (start->scheduled_upstream && trigger && !trigger->all)
+        ballot.value.alias = hash_run("after", start->root.time_ms, bytes_of_text(start->scheduled_upstream));
     return ballot;
 }
 

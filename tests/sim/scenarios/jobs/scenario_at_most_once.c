@@ -440,6 +440,83 @@ static void edit_of_the_guarantee_does_not_repeat_a_lost_run(void **state)
     }
 }
 
+static void runs_triggered_in_the_minority_start_after_the_heal(void **state)
+{
+    (void)state;
+    static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/order"};
+    struct sim *sim =
+        begin(&(struct sim_job){.name = "pay", .waits = &EVENT, .guarantee = PAY.guarantee, .prefer = "n1"});
+    sim_net_isolate(sim, 2);
+    put(sim->nodes[2], sim_job_emit(sim, "order", HOURS(1)));
+    scenario_until(sim, AT("10:09:00"));
+    put(sim->nodes[2], sim_job_emit(sim, "order", HOURS(1)));
+    scenario_run_now(sim->nodes[2], "pay");
+    expect_starts_by(sim, "10:12:00", 0);
+    sim_net_heal_all(sim);
+    expect_starts_by(sim, "10:13:00", 3);
+    scenario_end(sim);
+}
+
+static void clock_set_back_during_the_vote_starts_nothing_early(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.cron = "2 * * * *";
+    job.prefer = "n4";
+    struct sim *sim = begin(&job);
+    for (size_t i = 0; i < 3; i++)
+        sim->nodes[i]->disk.min_ms = sim->nodes[i]->disk.max_ms = 1500;
+    scenario_until(sim, AT("10:02:00"));
+    sim_run(sim, 100);
+    sim_node_step_clock(sim->nodes[3], -(int64_t)HOURS(2));
+    expect_starts_by(sim, "10:03:30", 0);
+    scenario_all(sim->nodes[0], "pay", LEDGER_LOST);
+    scenario_end(sim);
+}
+
+static void retry_assigned_to_a_dead_node_does_not_keep_the_job_busy(void **state)
+{
+    (void)state;
+    for (size_t victim = 1; victim < 5; victim++) {
+        struct sim_job job = PAY;
+        job.prefer = "n1";
+        job.work[1] = "fails=1";
+        job.retry_times = 1;
+        job.retry_delay_ms = 300;
+        job.retry_on = DEFINITION_RETRY_ON_OTHER;
+        struct sim *sim = begin(&job);
+        scenario_until(sim, AT("10:02:00"));
+        sim_node_power_cut(sim->nodes[victim]);
+        expect_starts_by(sim, "10:02:30", 2);
+        sim_node_switch_on(sim->nodes[victim]);
+        scenario_until(sim, AT("10:02:40"));
+        scenario_run_now(sim->nodes[0], "pay");
+        expect_starts_by(sim, "10:02:50", 4);
+        scenario_end(sim);
+    }
+}
+
+static void upstream_that_runs_under_two_schedules_triggers_one_start(void **state)
+{
+    (void)state;
+    static const char *const UPSTREAM[] = {"main/export"};
+    static const struct definition_trigger AFTER = {
+        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1};
+    struct sim_job upstream = {.name = "export", .every_ms = PAY.every_ms, .anchor_ms = PAY.anchor_ms};
+    struct sim *sim = begin(&upstream);
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "pay", .waits = &AFTER, .guarantee = PAY.guarantee});
+    scenario_until(sim, AT("10:01:10"));
+    scenario_partition(sim, N1 | N2, N3 | N4 | N5);
+    upstream.every_ms = MINUTES(30);
+    scenario_define(sim->nodes[2], &upstream);
+    expect_starts_by(sim, "10:02:10", 1);
+    assert_int_equal(scenario_starts(sim, "export"), 2);
+    sim_net_heal_all(sim);
+    expect_starts_by(sim, "10:03:30", 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -455,6 +532,10 @@ int main(void)
         cmocka_unit_test(no_vote_is_cast_before_conditions_and_permits),
         cmocka_unit_test(blocked_shards_catch_up),
         cmocka_unit_test(blocked_minority_does_not_end_the_retries),
+        cmocka_unit_test(runs_triggered_in_the_minority_start_after_the_heal),
+        cmocka_unit_test(clock_set_back_during_the_vote_starts_nothing_early),
+        cmocka_unit_test(retry_assigned_to_a_dead_node_does_not_keep_the_job_busy),
+        cmocka_unit_test(upstream_that_runs_under_two_schedules_triggers_one_start),
         cmocka_unit_test(pause_ends_the_wait),
         cmocka_unit_test(restored_voter_abstains_until_it_has_copied_all_votes),
         cmocka_unit_test(new_list_waits_for_seals_and_refuses_older_runs),

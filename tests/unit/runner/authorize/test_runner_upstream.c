@@ -15,6 +15,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
 #include "proto/record/authority_records.h"
+#include "proto/record/ballot.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -440,6 +441,32 @@ static void dependent_starts_are_rate_limited_per_hour(void **state)
     }
 }
 
+static void one_upstream_due_time_is_one_run_to_the_voters(void **state)
+{
+    struct support_runner *runner = *state;
+    (void)support_attack_define_plain(runner, "up");
+    struct definition definition = support_runner_definition(runner, "down", "true");
+    definition.triggers = &(struct definition_trigger){.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    definition.guarantee = DEFINITION_AT_MOST_ONCE;
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    struct ballot ballots[3] = {0}; // after two schedule versions, and after a backfill
+    start.due_ms = 0;
+    start.cause = FRAME_UPSTREAM;
+    for (size_t i = 0; i < COUNT_OF(ballots); i++) {
+        result.occurrence.schedule_version = 1 + i % 2;
+        result.occurrence.cause.b[0] = i == 2;
+        start.cause_record = occurrence_of(&result);
+        assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+        start.sent_boottime_ns = clock_boottime_ns();
+        support_runner_send(runner, &(struct frame){.kind = FRAME_START, .start = start});
+        struct wire wire = wire_reading(support_runner_wait(runner, BIT(FRAME_BALLOT))->data);
+        ballot_wire(&wire, &ballots[i]);
+    }
+    assert_true(ballot_overlaps(&ballots[0].value, &ballots[1].value));
+    assert_false(ballot_overlaps(&ballots[0].value, &ballots[2].value));
+}
+
 int main(int argc, char **argv)
 {
     if (support_runner_relay(argc, argv))
@@ -462,6 +489,7 @@ int main(int argc, char **argv)
         TEST(single_job_does_not_take_the_cause_of_a_repeated_run),
         TEST(repeated_summary_needs_a_signer_that_may_run_the_job),
         TEST(result_of_a_deleted_job_needs_its_definition),
+        TEST(one_upstream_due_time_is_one_run_to_the_voters),
         TEST(fan_in_needs_all_upstream_results),
         TEST(dependent_starts_are_rate_limited_per_hour),
     };
