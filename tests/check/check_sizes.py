@@ -48,7 +48,7 @@ def violations_of(path, lines):
     for number, signature, length in functions_of(lines):
         if length > FUNCTION_LINES_MAX:
             yield f"{path}:{number}: {length} lines, at most {FUNCTION_LINES_MAX}: {signature}"
-        if parameters_in(signature) > PARAMETERS_MAX:
+        if parameters_in(signature) > PARAMETERS_MAX and "__wrap_" not in signature:  # a wrapper has no choice
             yield f"{path}:{number}: {parameters_in(signature)} parameters, at most {PARAMETERS_MAX}: {signature}"
 
 

@@ -3,7 +3,7 @@
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
 list(FILTER sim_sources EXCLUDE REGEX
-     "/(scenario_[^/]*|fast_crypto|random_runs|planted|planted_bugs|seeds|steps|fleet_cost)\\.c$")
+     "/(scenario_[^/]*|fast_crypto|fast_queries|random_runs|planted|planted_bugs|planted_votes|seeds|steps|fleet_cost)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
@@ -40,7 +40,8 @@ katydid_test(sim.hundreds NICE PROGRAM scenario_thousand 300 "extra_*")
 
 # Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
 # tools/sim tries new seeds.
-add_library(random_runs OBJECT random/random_runs.c)
+add_library(random_runs OBJECT random/random_runs.c random/fast_queries.c)
+target_link_options(random_runs PUBLIC LINKER:--wrap=sqlite3_prepare_v3)
 target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)
 target_link_libraries(sim_seeds PRIVATE random_runs)
@@ -71,6 +72,7 @@ katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --cross
 katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings --seed 9400349 --count 1)
 katydid_test(sim.crossings_missed_range NICE PROGRAM sim_seeds --crossings --seed 9400849 --count 1)
 katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
+katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)
@@ -94,9 +96,11 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused attempt
             clock_handle_jump ledger_apply_row queue_add queue_remove runs_signal schedule_is_unblocked admission_give_up
             rollout_of history_duplicate_count
             permit_table_set_members permits_add permits_list
-            overdue_find upstream_choose triggers_on_file definition_lets_finish)
+            overdue_find upstream_choose triggers_on_file definition_lets_finish
+            voter_tick vote_recovery_is_done seals_find_floor vote_store_get ballot_box_add_votes
+            voter_list_majority)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
-add_executable(sim_planted random/planted.c random/planted_bugs.c)
+add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted_votes.c)
 target_link_libraries(sim_planted PRIVATE random_runs)
 target_link_options(sim_planted PRIVATE ${planted})
 katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel 2)

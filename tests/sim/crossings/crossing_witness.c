@@ -111,7 +111,7 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
 
 void crossing_witness_init(struct crossing_world *world)
 {
-    world->witness = (struct sim_witness){on_frame, on_start};
+    world->witness = (struct sim_witness){.on_frame = on_frame, .on_start = on_start};
     world->sim->witness = &world->witness;
 }
 

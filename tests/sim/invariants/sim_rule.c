@@ -2,6 +2,13 @@
 
 #include "tests/sim/world/sim.h"
 
+enum sim_campaign sim_rule_campaign(enum sim_rule rule)
+{
+    if (rule >= SIM_RULE_ONCE)
+        return SIM_CAMPAIGN_VOTING;
+    return rule >= SIM_RULE_REPORTED ? SIM_CAMPAIGN_CROSSINGS : SIM_CAMPAIGN_RANDOM;
+}
+
 const char *sim_rule_text(enum sim_rule rule)
 {
     static const char *const texts[] = {
@@ -55,6 +62,16 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_DEFINITION] = "a run uses one definition, the one in force when it began",
         [SIM_RULE_HEALTHY] = "status names no job whose runs went well",
         [SIM_RULE_CLOSED] = "no claim stays open, and runs lists every run with its true outcome",
+        [SIM_RULE_ONCE] = "an at-most-once task starts again only after it has failed",
+        [SIM_RULE_FENCE] = "the fencing token follows the run's date and the attempt",
+        [SIM_RULE_DURABLE] = "at a start, the vote is on the disks of a majority",
+        [SIM_RULE_PROMPT] =
+            "a run starts within 10 s in a partition that has a majority and an eligible node",
+        [SIM_RULE_ELECTED] =
+            "a run starts if its only executor reaches a majority, whatever the other nodes do",
+        [SIM_RULE_CAUGHT_UP] =
+            "a run that may wait starts after the heal, unless its votes are spent or sealed",
+        [SIM_RULE_RECORDED] = "every at-most-once run has an outcome that agrees with its starts",
     };
     return texts[rule];
 }

@@ -56,11 +56,23 @@ enum sim_rule {
     SIM_RULE_DEFINITION,
     SIM_RULE_HEALTHY,
     SIM_RULE_CLOSED,
+    SIM_RULE_ONCE, // this and the following: voting_run.h
+    SIM_RULE_FENCE,
+    SIM_RULE_DURABLE,
+    SIM_RULE_PROMPT,
+    SIM_RULE_ELECTED,
+    SIM_RULE_CAUGHT_UP,
+    SIM_RULE_RECORDED,
     SIM_RULE_COUNT
 };
 
-enum { SIM_RULE_FIRST_OF_CROSSINGS = SIM_RULE_REPORTED };
+enum sim_campaign {         // what a seed generates
+    SIM_CAMPAIGN_RANDOM,    // sim_world.h
+    SIM_CAMPAIGN_CROSSINGS, // crossing_run.h
+    SIM_CAMPAIGN_VOTING,    // voting_run.h
+};
 
+enum sim_campaign sim_rule_campaign(enum sim_rule rule); // the campaign that must exercise the rule
 const char *sim_rule_text(enum sim_rule rule);
 
 struct sim;

@@ -28,18 +28,18 @@ static void record_failure(void *context, uint64_t seed, const struct sim_world_
 }
 
 // Returns whether the seed also fails without a planted bug, in which case its failure proves nothing.
-static bool fails_without_bug(uint64_t seed, bool is_crossing)
+static bool fails_without_bug(uint64_t seed, enum sim_campaign campaign)
 {
-    static uint64_t known[2][64]; // seeds known to pass; the same few seeds find most bugs
-    uint64_t *passing = &known[is_crossing][seed % COUNT_OF(known[0])];
+    static uint64_t known[SIM_CAMPAIGN_VOTING + 1]
+                         [64]; // seeds known to pass; the same few seeds find most bugs
+    uint64_t *passing = &known[campaign][seed % COUNT_OF(known[0])];
     struct finding finding = {0};
     uint64_t failed;
     if (*passing == seed)
         return false;
     plants_choose(NULL);
-    seed_batch_run(
-        &(struct seed_batch){.first = seed, .count = 1, .parallel = 1, .is_crossings = is_crossing},
-        record_failure, &finding, &failed);
+    seed_batch_run(&(struct seed_batch){.first = seed, .count = 1, .parallel = 1, .campaign = campaign},
+                   record_failure, &finding, &failed);
     if (failed)
         printf("planted: seed %llu FAILS WITHOUT A PLANTED BUG: %s\n", (unsigned long long)seed,
                finding.failure);
@@ -53,17 +53,12 @@ static bool is_mixed_run(uint64_t seed)
     return !sim_world_is_network_run(seed);
 }
 
-static bool is_for_crossings(const struct plant *plant)
-{
-    return (int)plant->found_by >= SIM_RULE_FIRST_OF_CROSSINGS;
-}
-
 // Runs seeds until one finds the bug. Returns their number.
 static uint64_t search(const struct plant *plant, struct seed_batch batch, struct finding *finding)
 {
     uint64_t done = 0, failed, end = batch.first + batch.count;
-    batch.is_crossings = is_for_crossings(plant);
-    if (!batch.is_crossings)
+    batch.campaign = sim_rule_campaign(plant->found_by);
+    if (batch.campaign == SIM_CAMPAIGN_RANDOM)
         batch.accepts = plant->found_by ? sim_world_is_network_run : is_mixed_run;
     do {
         finding->seed = 0;
@@ -88,7 +83,7 @@ static bool is_found(const struct plant *plant, const struct seed_batch *batch)
     else
         printf("planted: rule %u: %s (%s): NOT FOUND in %llu seeds, %.1f s\n", plant->rule, plant->what,
                plant->name, (unsigned long long)done, seconds);
-    return failed && !fails_without_bug(finding.seed, is_for_crossings(plant));
+    return failed && !fails_without_bug(finding.seed, sim_rule_campaign(plant->found_by));
 }
 
 int main(int argc, char **argv)
@@ -124,7 +119,9 @@ int main(int argc, char **argv)
         if (only && strcmp(only, plants[i].name) != 0)
             continue;
         tried++;
-        found += is_found(&plants[i], &batch);
+        struct seed_batch range = batch;
+        range.first += is_quick ? plants[i].skipped_count : 0;
+        found += is_found(&plants[i], &range);
     }
     printf("planted: %zu of %zu bugs found\n", found, tried);
     return tried && found == tried ? 0 : 1;

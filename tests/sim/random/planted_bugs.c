@@ -43,57 +43,6 @@
 
 #include <string.h>
 
-enum {
-    NOTHING,
-    BAD_SIGNATURES_PASS,
-    RECORDS_ARE_DROPPED,
-    PAUSES_ARE_IGNORED,
-    MANUAL_RUNS_REPEAT,
-    DUE_TIMES_ARE_OFF,
-    STARTS_ARE_EARLY,
-    OUTCOMES_ARE_LOW,
-    OUTCOMES_ARE_LOST,
-    TAKEOVER_SKIPPED,
-    PEERS_ASSUMED_DEAD,
-    GAPS_ARE_IGNORED,
-    OWNERS_STAY,
-    PROMISES_ARE_NOT_KEPT,
-    PROMISES_ARE_LOWERED,
-    CLAIMS_ARE_NOT_WRITTEN,
-    RUNNING_IS_FORGOTTEN,
-    ATTEMPT_IS_ALWAYS_ONE,
-    ACKS_DO_NOT_COUNT,
-    STALE_STATE_WINS,
-    NO_REPLICATION,
-    NO_ANTI_ENTROPY,
-    QUERIES_STAY_LOCAL,
-    CLAIMS_ARE_TRUSTED,
-    BEACONS_ARE_IGNORED,
-    MOVES_ARE_IGNORED,
-    OLD_DISKS_STAY_OLD,
-    CLOCK_JUMPS_STAY,
-    FORGERS_ARE_TRUSTED,
-    CLONES_ARE_IGNORED,
-    CLONE_STATE_LOST,
-    DEMANDS_ARE_IGNORED,
-    ALL_ARE_PREEMPTIBLE,
-    THAWS_ARE_NOT_SENT,
-    QUEUE_NOT_WOKEN,
-    QUEUED_DO_NOT_COUNT,
-    EXPIRY_NOT_RECORDED,
-    NO_PERMIT_SURVEY,
-    ADOPTED_HOLD_NOTHING,
-    HOLDERS_ARE_NOT_LISTED,
-    FAILED_TASKS_COUNT_AS_OK,
-    DUPLICATES_ARE_HIDDEN,
-    DEAD_NODES_ARE_AWAITED,
-    HISTORY_IS_IGNORED,
-    NOTHING_IS_OVERDUE,
-    JOINS_NEVER_FIRE,
-    PAUSES_DROP_FILES,
-    EDITS_APPLY_AT_ONCE,
-};
-
 const struct plant plants[] = {
     [BAD_SIGNATURES_PASS - 1] = {"signature", 1, "invalid signatures are accepted", .is_slow = false},
     [RECORDS_ARE_DROPPED - 1] = {"dropped", 2, "some nodes drop some records from peers", .is_slow = false},
@@ -162,6 +111,19 @@ const struct plant plants[] = {
                                .found_by = SIM_RULE_REQUIRED},
     [EDITS_APPLY_AT_ONCE - 1] = {"versions", 1, "an edit cuts a rollout short", .is_slow = false,
                                  .found_by = SIM_RULE_REQUIRED},
+    [VOTES_ARE_FORGOTTEN - 1] = {"amnesiac", 9, "a voter forgets its votes", .found_by = SIM_RULE_ONCE},
+    [VOTES_ARE_NOT_SYNCED - 1] = {"unsynced", 9, "a voter answers before its vote is durable",
+                                  .found_by = SIM_RULE_DURABLE},
+    [VOTERS_NEVER_ABSTAIN - 1] = {"eager", 9, "a voter does not abstain after a restart", .skipped_count = 5,
+                                  .found_by = SIM_RULE_ONCE},
+    [LISTS_ARE_NOT_SEALED - 1] = {"unsealed", 10, "a new voter list votes without seals",
+                                  .found_by = SIM_RULE_ONCE},
+    [MARKS_ARE_IGNORED - 1] = {"unmarked", 9, "a voter has no low-water mark", .skipped_count = 21,
+                               .found_by = SIM_RULE_ONCE},
+    [MINORITIES_SUFFICE - 1] = {"minority", 9, "the runner accepts the votes of a minority",
+                                .found_by = SIM_RULE_ONCE},
+    [ALL_VOTES_ARE_NEEDED - 1] = {"unanimous", 9, "an executor waits for the votes of all voters",
+                                  .found_by = SIM_RULE_PROMPT},
 };
 const size_t plant_count = COUNT_OF(plants);
 
@@ -173,14 +135,15 @@ void plants_choose(const struct plant *plant)
     chosen = plant ? (int)(plant - plants) + 1 : NOTHING;
 }
 
+bool plants_is_chosen(int plant)
+{
+    return chosen == plant;
+}
+
 static bool is_planted(int plant)
 {
     return chosen == plant && stepping;
 }
-
-#define WRAP(type, name, ...)                                                                                \
-    type __real_##name(__VA_ARGS__);                                                                         \
-    type __wrap_##name(__VA_ARGS__)
 
 WRAP(void, core_step, struct core *core, const struct event *event);
 

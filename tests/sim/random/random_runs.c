@@ -1,6 +1,8 @@
 #include "tests/sim/random/random_runs.h"
 
 #include "tests/sim/crossings/crossing_run.h"
+#include "tests/sim/random/fast_queries.h"
+#include "tests/sim/voting/voting_run.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -35,8 +37,12 @@ double monotonic_seconds(void)
 static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
 {
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_LIMIT_S, CPU_LIMIT_S + 1});
-    struct sim_world_result result =
-        batch->is_crossings ? crossing_run(seed) : sim_world_run(seed, batch->node_count);
+    if (batch->campaign == SIM_CAMPAIGN_VOTING)
+        fast_queries_enable();
+    struct sim_world_result result = batch->campaign == SIM_CAMPAIGN_CROSSINGS ? crossing_run(seed)
+                                     : batch->campaign == SIM_CAMPAIGN_VOTING
+                                         ? voting_run(seed)
+                                         : sim_world_run(seed, batch->node_count);
     ssize_t written = write(out, &result, sizeof result);
     fflush(NULL);
     _exit(written == (ssize_t)sizeof result ? 0 : 1);

@@ -12,7 +12,7 @@ struct seed_batch {
     size_t parallel;                // maximum number of concurrent runs
     size_t node_count;              // size of each fleet, or 0 if the seed decides
     bool keep_going;                // continue after a failure
-    bool is_crossings;              // the seeds give crossing runs (crossing_run.h), not random runs
+    enum sim_campaign campaign;     // what the seeds generate
     bool (*accepts)(uint64_t seed); // selects seeds from the range; NULL for all
 };
 

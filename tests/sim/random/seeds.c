@@ -1,18 +1,20 @@
 // seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
 //
-//   sim_seeds [--crossings] [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud]
-//             [--twice | --traces] [--nodes N]
+//   sim_seeds [--crossings | --at-most-once] [--seed N] [--count N] [--seconds N] [--parallel N]
+//             [--go-on] [--loud] [--twice | --traces] [--nodes N]
 //
 // The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
 // is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
 // An invariant that was never exercised in a long run is a failure too.
 //
 // --crossings combines job features and compares with a reference model (tests/sim/crossings).
+// --at-most-once runs such jobs under faults that are aimed at their votes (tests/sim/voting).
 // --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
 // --twice runs each seed twice and checks that the traces are identical. --traces prints only one
 // "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
 #include "tests/sim/invariants/sim_rule.h"
 #include "tests/sim/random/random_runs.h"
+#include "tests/sim/voting/voting_run.h"
 
 #include <getopt.h>
 #include <math.h>
@@ -25,11 +27,12 @@ enum { RULES_NEED_SEEDS = 60 }; // with fewer seeds, an invariant may go unexerc
 
 struct tally {
     uint64_t steps, starts, held_ms;
-    uint64_t rules[SIM_RULE_COUNT];
+    uint64_t rules[SIM_RULE_COUNT], totals[SIM_WORLD_TOTALS_MAX];
     // Trace hashes of the first pass, indexed by seed - first; 0 if the seed failed or did not run
     uint64_t *traces;
     uint64_t first;
-    bool is_second, is_crossings;
+    enum sim_campaign campaign;
+    bool is_second;
     uint64_t differing;
     char mode[32]; // the options that a replay needs besides the seed
 };
@@ -47,7 +50,7 @@ static void print_faults(unsigned troubles)
 
 static void print_result(const struct tally *tally, uint64_t seed, const struct sim_world_result *result)
 {
-    printf("sim: seed %llu: %zu nodes, %zu jobs, %zu runs, %zu duplicates, %zu faults (",
+    printf("sim: seed %llu: %zu nodes, %zu jobs, %zu starts, %zu duplicates, %zu faults (",
            (unsigned long long)seed, result->node_count, result->job_count, result->start_count,
            result->duplicate_count, result->fault_count);
     print_faults(result->faults);
@@ -67,6 +70,8 @@ static void record_result(void *context, uint64_t seed, const struct sim_world_r
     tally->held_ms += result->elapsed_ms;
     for (size_t i = 0; i < SIM_RULE_COUNT; i++)
         tally->rules[i] += result->rules[i];
+    for (size_t i = 0; i < SIM_WORLD_TOTALS_MAX; i++)
+        tally->totals[i] += result->totals[i];
     uint64_t *trace = tally->traces ? &tally->traces[seed - tally->first] : NULL;
     if (tally->is_second && *trace && *trace != result->trace) {
         printf("sim: seed %llu FAILED: the second run differs from the first\n", (unsigned long long)seed);
@@ -94,7 +99,7 @@ static uint64_t count_idle_rules(const struct tally *tally)
 {
     uint64_t idle = 0;
     for (size_t i = 0; i < SIM_RULE_COUNT; i++) {
-        if ((i >= SIM_RULE_FIRST_OF_CROSSINGS) != tally->is_crossings)
+        if (sim_rule_campaign((enum sim_rule)i) != tally->campaign)
             continue;
         printf("sim: %12llu times: %s\n", (unsigned long long)tally->rules[i],
                sim_rule_text((enum sim_rule)i));
@@ -105,10 +110,12 @@ static uint64_t count_idle_rules(const struct tally *tally)
 
 static int run_all(struct seed_batch *batch, bool twice)
 {
-    struct tally tally = {.first = batch->first, .is_crossings = batch->is_crossings};
+    struct tally tally = {.first = batch->first, .campaign = batch->campaign};
     uint64_t failed, failed_again = 0, idle = 0;
     double start_s = monotonic_seconds();
-    if (batch->is_crossings)
+    if (batch->campaign == SIM_CAMPAIGN_VOTING)
+        snprintf(tally.mode, sizeof tally.mode, "--at-most-once ");
+    else if (batch->campaign == SIM_CAMPAIGN_CROSSINGS)
         snprintf(tally.mode, sizeof tally.mode, "--crossings ");
     else if (batch->node_count)
         snprintf(tally.mode, sizeof tally.mode, "--nodes %zu ", batch->node_count);
@@ -126,12 +133,15 @@ static int run_all(struct seed_batch *batch, bool twice)
         free(tally.traces);
     }
     double seconds = monotonic_seconds() - start_s;
+    for (size_t i = 0; batch->campaign == SIM_CAMPAIGN_VOTING && i < VOTING_TOTAL_COUNT; i++)
+        printf("sim: %12llu %s\n", (unsigned long long)tally.totals[i],
+               voting_total_text((enum voting_total)i));
     if (done >= RULES_NEED_SEEDS)
         idle = count_idle_rules(&tally);
     if (idle)
         printf("sim: FAILED: %llu invariants were never exercised\n", (unsigned long long)idle);
     bool passed = !failed && !failed_again && !tally.differing && !idle;
-    printf("sim: %llu seeds, %llu steps, %llu runs, %.1f hours in %.0f s (%.0f times real time), %s\n",
+    printf("sim: %llu seeds, %llu steps, %llu starts, %.1f hours in %.0f s (%.0f times real time), %s\n",
            (unsigned long long)done, (unsigned long long)tally.steps, (unsigned long long)tally.starts,
            (double)tally.held_ms / 3.6e6, seconds, (double)tally.held_ms / 1000 / seconds,
            passed ? "passed" : "FAILED");
@@ -169,13 +179,19 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
-        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
-        {"nodes", required_argument, NULL, 'n'},   {"go-on", no_argument, NULL, 'g'},
-        {"loud", no_argument, NULL, 'l'},          {"twice", no_argument, NULL, '2'},
-        {"traces", no_argument, NULL, 'r'},        {"scramble", no_argument, NULL, 'x'},
-        {"crossings", no_argument, NULL, 'o'},     {0}};
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"count", required_argument, NULL, 'c'},
+                                            {"seconds", required_argument, NULL, 't'},
+                                            {"parallel", required_argument, NULL, 'p'},
+                                            {"nodes", required_argument, NULL, 'n'},
+                                            {"go-on", no_argument, NULL, 'g'},
+                                            {"loud", no_argument, NULL, 'l'},
+                                            {"twice", no_argument, NULL, '2'},
+                                            {"traces", no_argument, NULL, 'r'},
+                                            {"scramble", no_argument, NULL, 'x'},
+                                            {"crossings", no_argument, NULL, 'o'},
+                                            {"at-most-once", no_argument, NULL, 'a'},
+                                            {0}};
     struct seed_batch batch = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
@@ -193,7 +209,9 @@ int main(int argc, char **argv)
         else if (option == 'g')
             batch.keep_going = true;
         else if (option == 'o')
-            batch.is_crossings = true;
+            batch.campaign = SIM_CAMPAIGN_CROSSINGS;
+        else if (option == 'a')
+            batch.campaign = SIM_CAMPAIGN_VOTING;
         else if (option == 'l')
             setenv("SIM_LOUD", "1", 1);
         else if (option == '2')
@@ -209,10 +227,13 @@ int main(int argc, char **argv)
         fprintf(stderr, "sim_seeds: --twice and --traces need --count\n");
         return 2;
     }
-    if (batch.node_count && (batch.is_crossings || batch.node_count < SIM_WORLD_NODES_MIN ||
-                             batch.node_count > SIM_WORLD_NODES_MAX)) {
-        fprintf(stderr, "sim_seeds: --nodes must be from %d to %d, and does not apply to --crossings\n",
-                SIM_WORLD_NODES_MIN, SIM_WORLD_NODES_MAX);
+    if (batch.node_count &&
+        (batch.campaign != SIM_CAMPAIGN_RANDOM || batch.node_count < SIM_WORLD_NODES_MIN ||
+         batch.node_count > SIM_WORLD_NODES_MAX)) {
+        fprintf(
+            stderr,
+            "sim_seeds: --nodes must be from %d to %d, and does not apply to --crossings or --at-most-once\n",
+            SIM_WORLD_NODES_MIN, SIM_WORLD_NODES_MAX);
         return 2;
     }
     if (batch.seconds < 0)

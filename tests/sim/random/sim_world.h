@@ -47,7 +47,7 @@ enum sim_fault {
     SIM_HALF_ALIVE = 1 << 30, // a node is starved, or has UDP but no TCP
 };
 
-enum { SIM_FAULT_COUNT = 31 };
+enum { SIM_FAULT_COUNT = 31, SIM_WORLD_TOTALS_MAX = 32 };
 enum { SIM_WORLD_NODES_MIN = 4, SIM_WORLD_NODES_MAX = 63 }; // for a chosen size; sets of nodes are bit masks
 
 const char *sim_fault_text(size_t bit);
@@ -58,6 +58,7 @@ struct sim_world_result {
     uint64_t elapsed_ms; // simulated time
     uint64_t rules[SIM_RULE_COUNT];
     size_t node_count, job_count, start_count, duplicate_count, fault_count;
+    uint64_t totals[SIM_WORLD_TOTALS_MAX]; // further counts, whose meaning depends on the campaign
     unsigned faults;
     char summary[160];         // replaces the list of faults, unless ""
     enum sim_rule broken_rule; // the rule behind the failure, if there is one

@@ -136,6 +136,8 @@ static void perform(struct sim_node *node, const struct effect *effect)
         if (effect->is.write.kind == EFFECT_WRITE_EVENT_LOG)
             sim_log(sim, "%s: %s %s", node->identity->name, effect->is.write.log_entry.job,
                     effect->is.write.log_entry.what);
+        if (sim->witness && sim->witness->on_write)
+            sim->witness->on_write(sim->witness, node, &effect->is.write);
         sim_disk_write(&node->disk, &effect->is.write);
         return;
     case EFFECT_QUERY:

@@ -15,6 +15,7 @@
 #include "node/runner/trust/ballot_box.h"
 #include "proto/local/runner_frame.h"
 
+struct effect_write;
 struct sim;
 struct sim_node;
 
@@ -82,6 +83,12 @@ struct sim_witness { // observes the runners of all nodes
     // A command starts. The callback may change run->work.
     void (*on_start)(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
                      const struct ledger_occurrence *occurrence);
+    // Optional: a runner has drawn a ballot, given in encoded form.
+    void (*on_ballot)(struct sim_witness *witness, struct sim_node *node,
+                      const struct ledger_occurrence *occurrence, struct bytes encoded);
+    // Optional: a network process queues a disk write.
+    void (*on_write)(struct sim_witness *witness, const struct sim_node *node,
+                     const struct effect_write *write);
 };
 
 struct sim_transit; // a frame in transit from the network process

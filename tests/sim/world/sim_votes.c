@@ -37,10 +37,15 @@ static struct ballot describe(const struct sim_runner *runner, const struct fram
                                      .due_ms = frame->due_ms + frame->zone_shift_ms};
     if (job && job->spec.zone_tag)
         start.zone = zones_find(&core->self, definition->zone, &problem);
-    if (job && attempts_is_event(&key))
+    if (job && (attempts_is_event(&key) || !cause_triggered_ms(&core->sources, job, &key)))
         start.root = cause_root(&core->sources, job, &key);
     else if (job)
         start.root.time_ms = cause_triggered_ms(&core->sources, job, &key);
+    for (size_t i = 0; job && !key.due_ms && i < core->sources.completions.count; i++) {
+        const struct completions_item *item = core->sources.completions.items[i];
+        if (hash_equal(&item->result.occurrence.hash, &key.cause) && hash_is_zero(&item->occurrence.cause))
+            start.scheduled_upstream = item->occurrence.job;
+    }
     return ballot_box_describe(&start, &runner->authority);
 }
 
@@ -54,7 +59,7 @@ static void check_once(struct sim *sim, const struct sim_start *later)
             continue;
         const bool has_failed = ledger_status_is(earlier->status, LEDGER_IS_COMMAND_FAILURE) ||
                                 (earlier->is_judged && earlier->status == LEDGER_OK);
-        if (!sim_rule(sim, SIM_RULE_DUPLICATE, has_failed && earlier->fence < later->fence))
+        if (!sim_rule(sim, SIM_RULE_ONCE, has_failed && earlier->fence < later->fence))
             sim_fail(sim,
                      "n%zu starts attempt %u of the at-most-once job %s, due %lld, after attempt %u on n%zu",
                      later->node + 1, later->attempt, later->job, (long long)later->due_ms, earlier->attempt,
@@ -85,6 +90,8 @@ void sim_votes_start(struct sim_runner *runner, const struct frame *frame,
         for (size_t i = 0; i < sizeof random; i++)
             random[i] = (uint8_t)sim_random(sim, 256);
         ballot_box_draw(&runner->ballots, &ballot, random, boottime_ns, &drawn);
+        if (sim->witness && sim->witness->on_ballot)
+            sim->witness->on_ballot(sim->witness, runner->node, occurrence, buffer_view(&drawn));
         sim_runner_send(
             runner, &(struct frame){.kind = FRAME_BALLOT, .run = frame->run, .data = buffer_view(&drawn)});
     } else {

@@ -1,0 +1,248 @@
+// voting_liveness.c - decides from the injected faults which runs of a voting run had to start.
+//
+// A node is healthy if it runs, its clock is right and its disk has space. Three rules apply:
+//
+// - Prompt: from 15 s before a run's date until 10 s after it is ready, some healthy nodes are connected to
+//   each other and to no other node. They include a majority and a node that may run the job. Then the run
+//   starts within those 10 s and gets all its shards and retries, unless another run keeps the job busy.
+// - Elected: a single node asks for votes, at most 250 ms early. It is connected to a majority from 15 s
+//   before the run's date until 3 s after it asks. Then the run starts, whatever the other nodes do.
+// - Caught up: a run that may wait (an event, or --catch-up all) starts in the end. Exempt are runs whose
+//   votes were cast amid a fault or list change, that a seal, a low-water mark or a clock jump may have
+//   expired, that were skipped, or whose job was later paused or got a new schedule.
+//
+// None applies during a pause, while the poison-job guard holds the job back, or to a run whose schedule is
+// replaced in the 300 ms before it is due. Runs may be missed in a fleet that has lost the time.
+#include "crdt/voter_list.h"
+#include "tests/sim/voting/voting_world.h"
+
+enum { PROMPT_MS = 10000, ROUND_MS = 3000, EARLY_MS = 250, BUSY_MARGIN_MS = 200, BALLOT_INTERVAL_MS = 5000 };
+
+// --- the history of the faults ---
+
+unsigned voting_healthy_nodes(const struct voting_world *world)
+{
+    unsigned healthy = 0;
+    for (size_t i = 0; i < world->sim->node_count; i++) {
+        const struct sim_node *node = world->sim->nodes[i];
+        if (sim_node_is_up(node) && !node->disk.is_full &&
+            world->nodes[i].clock_wrong_until_ms < sim_wall_ms(world->sim))
+            healthy |= 1U << i;
+    }
+    return healthy;
+}
+
+// Returns the links that held throughout the period, and the contacts and pauses at any time in it.
+static struct voting_network network_during(const struct voting_world *world, int64_t from_ms,
+                                            int64_t until_ms)
+{
+    struct voting_network sum = {.from_ms = from_ms};
+    memset(sum.linked, 0xff, sizeof sum.linked);
+    for (size_t at = world->network_count; at-- > 0;) {
+        const struct voting_network *network = &world->networks[at];
+        if (network->from_ms > until_ms)
+            continue;
+        sum.paused |= network->paused;
+        for (size_t i = 0; i < VOTING_NODE_COUNT_MAX; i++) {
+            sum.linked[i] &= network->linked[i];
+            sum.touched[i] |= network->touched[i];
+        }
+        if (network->from_ms < from_ms)
+            break;
+    }
+    return sum;
+}
+
+// Returns true if the nodes are healthy, and connected to each other and to no other node.
+static bool is_partition(const struct voting_network *network, unsigned nodes)
+{
+    for (size_t i = 0; i < VOTING_NODE_COUNT_MAX; i++)
+        if (nodes >> i & 1 && (network->linked[i] != nodes || network->touched[i] != nodes))
+            return false;
+    return true;
+}
+
+static bool was_calm(const struct voting_world *world, int64_t from_ms, int64_t until_ms)
+{
+    const struct voting_network network = network_during(world, from_ms, until_ms);
+    return is_partition(&network, world->all);
+}
+
+bool voting_is_calm(const struct voting_world *world, int64_t for_ms)
+{
+    const int64_t from_ms = sim_wall_ms(world->sim) - for_ms;
+    return world->list_count && world->lists[world->list_count - 1].set_ms < from_ms &&
+           was_calm(world, from_ms, INT64_MAX);
+}
+
+// Marks the new lists as known to all nodes. If the authority log has forked, moves the winner to the end.
+static void settle_lists(struct voting_world *world)
+{
+    const struct hash id = voter_list_current(&world->sim->nodes[0]->runner.authority).id;
+    struct voting_list *last = &world->lists[world->list_count - 1];
+    for (struct voting_list *list = last; !list->settled_ms; list -= list > world->lists) {
+        list->settled_ms = sim_wall_ms(world->sim);
+        if (hash_equal(&list->id, &id) && !hash_equal(&last->id, &id)) {
+            const struct voting_list winner = *list;
+            *list = *last;
+            *last = winner;
+        }
+    }
+}
+
+void voting_observe(struct voting_world *world)
+{
+    const struct sim *sim = world->sim;
+    const unsigned healthy = voting_healthy_nodes(world);
+    struct voting_network now = {.from_ms = sim_wall_ms(sim)};
+    for (size_t i = 0; i < VOTING_JOB_COUNT; i++)
+        now.paused |= (unsigned)(world->jobs[i].paused_until_ms > now.from_ms) << i;
+    for (size_t i = 0; i < sim->node_count; i++)
+        for (size_t k = 0; k < sim->node_count; k++) {
+            const bool sends = !sim->net->cuts[i * sim->node_count + k],
+                       hears = !sim->net->cuts[k * sim->node_count + i];
+            now.linked[i] |= (unsigned)(sends && hears && healthy >> i & healthy >> k & 1) << k;
+            now.touched[i] |= (unsigned)((sends || hears) && sim_node_is_up(sim->nodes[k])) << k;
+        }
+    const struct voting_network *last =
+        world->network_count ? &world->networks[world->network_count - 1] : NULL;
+    if (!last || last->paused != now.paused || memcmp(last->linked, now.linked, sizeof now.linked) != 0 ||
+        memcmp(last->touched, now.touched, sizeof now.touched) != 0)
+        *APPEND(world->networks, world->network_count, world->network_capacity) = now;
+    if (voting_is_calm(world, VOTING_SETTLE_MS))
+        settle_lists(world);
+}
+
+bool voting_was_restored(const struct voting_world *world, unsigned nodes, int64_t since_ms)
+{
+    for (size_t i = 0; i < world->sim->node_count; i++)
+        if (nodes >> i & 1 && world->nodes[i].restored_ms + VOTING_SKEW_MS >= since_ms)
+            return true;
+    return false;
+}
+
+// Returns true if the nodes have a majority throughout the period. During a list change, they need one of
+// each list involved, and the node that was given the new list.
+static bool has_majority(const struct voting_world *world, unsigned nodes, int64_t from_ms, int64_t until_ms)
+{
+    for (size_t i = world->list_count; i-- > 0;) {
+        const struct voting_list *list = &world->lists[i];
+        if (list->set_ms > until_ms)
+            continue;
+        if (list->set_ms > from_ms || !voting_is_majority(nodes, list->voters))
+            return false;
+        if (list->settled_ms && list->settled_ms <= from_ms + VOTING_SETTLE_MS)
+            return true;
+        if (!(nodes & list->origin))
+            return false;
+    }
+    return true;
+}
+
+// --- the rules ---
+
+static bool is_paused(const struct voting_world *world, const struct voting_network *network,
+                      const struct voting_job *job)
+{
+    return network->paused >> (job - world->jobs) & 1;
+}
+
+// Returns true if a run that goes first was active when this one became ready, or shortly afterwards. A
+// run is also active while its shards, or a retry on another node, wait for votes.
+static bool was_busy(const struct voting_job *job, const struct voting_occurrence *run)
+{
+    const bool is_remote = job->options.parts.count || job->options.retry_on == DEFINITION_RETRY_ON_OTHER;
+    for (const struct voting_occurrence *other = job->runs; other < run; other++) {
+        if (is_remote && other->last_ballot_ms > other->ballot_ms + ROUND_MS &&
+            other->last_ballot_ms + BALLOT_INTERVAL_MS > run->ready_ms)
+            return true;
+        if (other->ended_ms + BUSY_MARGIN_MS > run->ready_ms && other->started_ms < run->ready_ms + PROMPT_MS)
+            return true;
+    }
+    return false;
+}
+
+static bool must_be_prompt(const struct voting_world *world, const struct voting_job *job,
+                           const struct voting_occurrence *run)
+{
+    const int64_t from_ms = MIN_OF(run->date_ms, run->ready_ms) - VOTING_SETTLE_MS,
+                  until_ms = run->ready_ms + PROMPT_MS;
+    const struct voting_network network = network_during(world, from_ms, until_ms);
+    for (size_t i = 0; i < world->sim->node_count; i++) {
+        const unsigned nodes = network.linked[i];
+        if (nodes & job->nodes && !(run->origin & ~nodes) && is_partition(&network, nodes) &&
+            has_majority(world, nodes, from_ms, until_ms))
+            return !is_paused(world, &network, job) && !was_busy(job, run);
+    }
+    return false;
+}
+
+// Returns true if the run began in time, and each task was attempted until it succeeded or had no retry left.
+static bool was_prompt(const struct sim *sim, const struct voting_job *job,
+                       const struct voting_occurrence *run)
+{
+    for (size_t i = 0; i < MAX_OF(run->shard_count, 1U); i++) {
+        const struct sim_start *last =
+            run->last_starts[i] ? &sim->check->starts[run->last_starts[i] - 1] : NULL;
+        if (!last || (last->status == LEDGER_FAILED && last->attempt <= job->options.retry_times))
+            return false;
+    }
+    return run->started_ms <= run->ready_ms + PROMPT_MS;
+}
+
+static bool must_be_elected(const struct voting_world *world, const struct voting_job *job,
+                            const struct voting_occurrence *run)
+{
+    if (__builtin_popcount(run->executors) != 1 || run->ballot_ms < run->date_ms - EARLY_MS)
+        return false;
+    const int64_t from_ms = MIN_OF(run->date_ms, run->ballot_ms) - VOTING_SETTLE_MS,
+                  until_ms = run->ballot_ms + ROUND_MS;
+    const struct voting_network network = network_during(world, from_ms, until_ms);
+    return !is_paused(world, &network, job) &&
+           has_majority(world, network.linked[__builtin_ctz(run->executors)], from_ms, until_ms);
+}
+
+static bool must_catch_up(const struct voting_world *world, const struct voting_job *job,
+                          const struct voting_occurrence *run)
+{
+    const bool may_wait = job->trigger == BY_EVENT ||
+                          (job->trigger <= BY_ONE_TIME && job->options.catch_up == DEFINITION_CATCH_UP_ALL);
+    const bool may_be_too_old =
+        world->vote_limit ||
+        (world->list_count > 1 && world->lists[world->list_count - 1].settled_ms > run->date_ms);
+    if (!may_wait || MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms ||
+        voting_was_restored(world, run->origin, run->date_ms))
+        return false;
+    if (run->status == LEDGER_SKIPPED || (run->was_too_old && may_be_too_old))
+        return false;
+    if (!run->started_ms && run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
+        return false;
+    const int64_t from_ms = run->vote_ms - VOTING_SETTLE_MS, until_ms = run->vote_ms + ROUND_MS;
+    return !run->vote_ms ||
+           (was_calm(world, from_ms, until_ms) && has_majority(world, world->all, from_ms, until_ms));
+}
+
+static bool is_quarantined(const struct voting_job *job, const struct voting_occurrence *run)
+{
+    bool has_lost = false;
+    for (const struct voting_occurrence *other = job->runs; other < run; other++)
+        has_lost |= other->status == LEDGER_LOST || job->options.parts.count;
+    return has_lost && (run->reason == REASON_QUARANTINED || run->reason == REASON_QUARANTINED_ON_NODE);
+}
+
+void voting_check_liveness(struct voting_world *world, const struct voting_job *job,
+                           const struct voting_occurrence *run)
+{
+    if (run->is_rescheduled || (world->was_time_lost && run->status == LEDGER_MISSED) ||
+        is_quarantined(job, run))
+        return;
+    const bool is_prompt = must_be_prompt(world, job, run), is_elected = must_be_elected(world, job, run),
+               catches_up = must_catch_up(world, job, run);
+    world->totals[VOTING_DEMANDED] += is_prompt || is_elected || catches_up;
+    if (is_prompt)
+        voting_expect(world, SIM_RULE_PROMPT, job, run, was_prompt(world->sim, job, run));
+    if (is_elected)
+        voting_expect(world, SIM_RULE_ELECTED, job, run, run->started_ms != 0);
+    if (catches_up)
+        voting_expect(world, SIM_RULE_CAUGHT_UP, job, run, run->started_ms != 0);
+}
