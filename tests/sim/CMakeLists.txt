@@ -73,6 +73,8 @@ katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings
 katydid_test(sim.crossings_missed_range NICE PROGRAM sim_seeds --crossings --seed 9400849 --count 1)
 katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
 katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)
+# An owner's clock is set back during a pre-vote. The node loses the job, and is then sent a retry.
+katydid_test(sim.voting_clock_set_back NICE PROGRAM sim_seeds --at-most-once --seed 275 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

@@ -364,11 +364,19 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         schedule_run_ended(ingest->schedule, job, &key);
 }
 
+// Returns true if a clock that was far ahead wrote the row about due times that are just about to come. Such
+// rows stay on disk when the jump is undone, and must not close those due times at the next start.
+static bool is_left_by_jump(const struct ingest *ingest, const struct event_row *row)
+{
+    const int64_t left_ms = row_last_due_ms(row) - ingest->self->wall_ms;
+    return is_long_after(row) && left_ms > 0 && left_ms <= CLOCK_AHEAD_MS;
+}
+
 static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum signer_verdict verdict)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer))
+    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) || is_left_by_jump(ingest, row))
         return;
     // An old due time may still be queued, retried or rolling out. The owner knows that, and a bystander does
     // not.

@@ -380,8 +380,22 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     return true;
 }
 
+// Reopens a run that was blocked for lack of votes although it is not due yet. The clock of its owner was
+// ahead, so the voters abstained. The run's result will outrank the skip record (rule 5).
+static void reopen_if_blocked_early(const struct schedule *schedule, struct job *job,
+                                    const struct attempts_row *due)
+{
+    if (due->status != LEDGER_BLOCKED || due->firm_skip || due->key.due_ms <= schedule->self->wall_ms ||
+        attempts_last_ended(due) || jobs_is_task(job, &due->key.target))
+        return;
+    struct attempts_row *row = attempts_find(&job->attempts, &due->key);
+    row->status = row->skip = LEDGER_OPEN;
+    row->vote_skip = LEDGER_OPEN;
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
+    reopen_if_blocked_early(schedule, job, due);
     const struct attempt *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
     struct plan plan = {.key = due->key};
     bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);

@@ -479,12 +479,24 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     record_end(schedule, run, &end);
 }
 
+// Returns true if the run was claimed or dispatched under an ownership that has ended. Being the executor of
+// another attempt of the job does not give the run back to this node.
+static bool is_disowned(const struct job *job, const struct run *run)
+{
+    if (!job || !job->row)
+        return false;
+    if (!job->ownership.is_executor)
+        return !owner_state_may_start(&job->ownership);
+    const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
+    return !due || !attempts_find_assigned(due);
+}
+
 // Advances a start that needs votes. Once binding votes were requested, no other node can start the run, so
 // it goes on even if the job has a new owner.
 static void check_votes(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    const bool is_ours = !job || !job->row || owner_state_may_start(&job->ownership);
+    const bool is_ours = !is_disowned(job, run);
     if (!is_ours && vote_wait_can_yield(run)) {
         struct attempts_row *due = attempts_find(&job->attempts, &run->key);
         if (due && run->start.cause == FRAME_QUEUED)
@@ -524,12 +536,15 @@ static void check_start(struct schedule *schedule, struct run *run)
     int64_t correction_ms =
         job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
-    if (!run->is_refused || (is_early && (is_ours || run->key.due_ms > schedule->self->wall_ms)))
+    if (!run->is_refused)
         return;
-    if (run->round && !is_early) {
+    // An early run yields to a new owner at once, or it would hold up the attempts that are sent here.
+    if (run->round && (!is_early || (vote_wait_can_yield(run) && is_disowned(job_of(schedule, run), run)))) {
         check_votes(schedule, run);
         return;
     }
+    if (is_early && (is_ours || run->key.due_ms > schedule->self->wall_ms))
+        return;
     if (is_ours) {
         resend_start(schedule, run, job);
         return;

@@ -68,6 +68,20 @@ static void skip_record_for_next_minute_is_undone(void **state)
     assert_all_outcomes(sim);
 }
 
+static void skip_record_from_wrong_clock_stops_no_run_after_restart(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &(struct sim_job){.name = "pulse", .every_ms = MINUTES(1), .work = {"for=300"}});
+    scenario_until(sim, "2026-09-22 12:01:30");
+    put_skip_record(node, node, scenario_time("2026-09-22 12:02:00"));
+    sim_node_kill_network(node);
+    scenario_until(sim, "2026-09-22 12:02:30");
+    assert_int_equal(scenario_starts(sim, "pulse"), 2);
+    assert_all_outcomes(sim);
+}
+
 // Both clocks were ahead, and one is corrected just before the other.
 static void node_unsure_of_time_hands_no_job_over(void **state)
 {
@@ -292,6 +306,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(skip_record_for_next_minute_is_undone),
+        cmocka_unit_test(skip_record_from_wrong_clock_stops_no_run_after_restart),
         cmocka_unit_test(node_unsure_of_time_hands_no_job_over),
         cmocka_unit_test(future_record_is_undone_by_correction_after_boot),
         cmocka_unit_test(joining_node_with_slow_clock_skips_no_earlier_runs),

@@ -195,6 +195,26 @@ static void deletion_closes_the_claims_of_a_restarted_node(void **state)
     expect_claims_closed(sim_node_power_cut, true);
 }
 
+static void due_times_blocked_by_a_fast_clock_run_after_failover(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.node = NULL;
+    job.prefer = "n4";
+    job.every_ms = SECONDS(3);
+    job.anchor_ms = 0;
+    struct sim *sim = begin(new_fleet(AT("10:00:00")), &job);
+    scenario_until(sim, AT("10:01:01"));
+    sim_node_step_clock(sim->nodes[3], SECONDS(22));
+    scenario_until(sim, AT("10:01:12"));
+    sim_node_power_cut(sim->nodes[3]);
+    scenario_until(sim, AT("10:01:26"));
+    const size_t start_count = scenario_starts(sim, "pay");
+    scenario_until(sim, AT("10:01:35"));
+    assert_int_equal(scenario_starts(sim, "pay") - start_count, 3);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +226,7 @@ int main(void)
         cmocka_unit_test(task_that_no_other_node_can_run_ends),
         cmocka_unit_test(drained_node_closes_its_claims_when_it_stops),
         cmocka_unit_test(deletion_closes_the_claims_of_a_restarted_node),
+        cmocka_unit_test(due_times_blocked_by_a_fast_clock_run_after_failover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
