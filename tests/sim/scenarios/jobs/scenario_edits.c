@@ -245,7 +245,8 @@ static void ignore_start(struct sim_witness *witness, const struct sim_node *nod
 // the end of a run. Returns at 10:01:30, when the run has been due for a while.
 static struct sim *begin_and_fire(struct sim_job job)
 {
-    static struct sim_witness witness = {ignore_frame, ignore_start}; // makes the runners ask for proofs
+    // A witness makes the runners ask for proofs.
+    static struct sim_witness witness = {.on_frame = ignore_frame, .on_start = ignore_start};
     job.from_end = !job.waits;
     job.every_ms = job.waits ? 0 : SECONDS(50);
     job.not_after_ms = job.waits ? 0 : scenario_time("2026-09-22 10:01:20");
