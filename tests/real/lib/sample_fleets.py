@@ -16,7 +16,7 @@ jobs:
     node: nas
     shell: echo 'copying 18204 files'; exec sleep 3000
     time_limit: 4h
-  certificates: {weekly: "mon,thu 04:00", shell: "echo 'nothing to renew'"}
+  certificates: {weekly: "%s 04:00", shell: "echo 'nothing to renew'"}
   check-door: {every: 2s, shell: "echo closed"}
   deploy: {event: deploy, shell: "echo deployed"}
   report: {every: 15m, shell: "echo sent"}
@@ -46,7 +46,8 @@ class Home:
         for node in (self.pi, self.shed):
             node.start("--no-beacon")
         fleet.wait_each([self.nas, self.pi, self.shed], self.sees_all_at_work, 60, "all nodes accept work")
-        self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", self.fleet.path("offline")))
+        weekday = time.strftime("%a", time.gmtime(time.time() + 3 * 86400)).lower()  # never due during a test
+        self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", weekday, self.fleet.path("offline")))
         for job in ("report", "upload"):
             self.nas.run("run", job, "--wait")
         self.nas.run("run", "backup")
