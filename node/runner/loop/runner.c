@@ -580,8 +580,6 @@ static void poll_once(struct runner *runner)
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
     start_collect(runner);
-    if (ready[3].revents)
-        runner_reap(runner); // Reap commands that exited before their spawn thread had reported the start.
     detect_clock_jump(runner);
     if (ready[0].revents || ready[2].revents || ready[4].revents)
         runner->active_ms = clock_now_ms();
@@ -597,6 +595,8 @@ static void poll_once(struct runner *runner)
         runner_pump_filters(runner);
     if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))
         child_stop(&runner->child, clock_now_ms());
+    if (runner->has_unreaped)
+        runner_reap(runner);
     tick(runner);
 }
 

@@ -105,11 +105,13 @@ static void reap_one(struct runner *runner, pid_t pid)
 
 void runner_reap(struct runner *runner)
 {
+    runner->has_unreaped = false;
     for (;;) {
         siginfo_t info = {0};
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
-        if (spawn_pool_has(runner->spawn_pool, info.si_pid))
+        runner->has_unreaped = spawn_pool_has(runner->spawn_pool, info.si_pid);
+        if (runner->has_unreaped)
             // A spawn thread created this child, and start_collect has not yet recorded its pid. Reap it
             // later, when its exit can be matched to a run.
             return;

@@ -103,6 +103,7 @@ struct runner {
     uint64_t swept_ms;      // time of the last sweep for leftover processes
     uint64_t sweep_logged_ms;
     bool wants_sweep;
+    bool has_unreaped;       // a child could not be reaped yet, and no further SIGCHLD will come for it
     bool has_journal_failed; // the journal failed, and the network process has been notified
     bool is_ready;           // readiness was reported to the service manager
     // After SIGUSR1, the time at which to stop even if jobs are still running; otherwise 0

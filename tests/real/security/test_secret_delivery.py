@@ -96,6 +96,15 @@ class Delivery(fleet_case.FleetCase):
         self.assertEqual(code, "secret_not_sealed")
         self.assertIn("katydid secret sync", reason)
 
+    def test_a_command_that_exits_before_its_start_is_reported_is_reaped(self):
+        """This race needs a busy machine, and a runner that is woken by something else at the same time."""
+        for number in range(25):
+            job = f"job{number}"
+            self.node.add(job, *NEVER, "--secret", "WORD", "--", "bash", "-c", "true")
+            self.denial(job, "--env", "WORD=other")
+            key = self.node.operator(f"key{number}", "--namespace", "main", "--action", "trigger")
+            self.node.run("--operator", key, "run", job, "--wait")
+
     def test_a_manual_run_cannot_reach_or_replace_a_secret(self):
         node, stolen = self.node, self.fleet.path("stolen")
         node.add("job", *NEVER, "--secret", "WORD", "--", "bash", "-c", "true")
