@@ -42,7 +42,7 @@ void vote_store_load(struct vote_store *store, const char *key, struct bytes val
 struct hash vote_store_job_id(const char *name);
 // Returns the job's votes, adding an empty entry if needed. The pointer is valid until the next call.
 struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id);
-// Adds the vote, or updates its flags. An addition invalidates pointers to items.
+// Adds the vote, or notes that its attempt has failed. An addition invalidates pointers to items.
 void vote_store_put(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row);
 int64_t vote_store_latest_ms(const struct vote_store *store); // the latest date of any vote or mark, or 0
 // Fills an empty page with what follows its cursor, and advances the cursor.
