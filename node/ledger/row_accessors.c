@@ -53,8 +53,11 @@ const struct ledger_occurrence *row_occurrence(const struct event_row *row)
 struct ledger_root row_root(const struct event_row *row)
 {
     assert(row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP);
-    return ledger_root_of(row->kind == EVENT_ROW_RESULT ? &row->is.result.root : &row->is.skip.root,
-                          row_occurrence(row)->due_ms);
+    const struct ledger_occurrence *run = row_occurrence(row);
+    struct ledger_root root = ledger_root_of(
+        row->kind == EVENT_ROW_RESULT ? &row->is.result.root : &row->is.skip.root, run->due_ms);
+    root.lineage = ledger_lineage_after(run->job, root.lineage, &run->cause);
+    return root;
 }
 
 struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence)

@@ -18,11 +18,11 @@ enum {
     BALLOT_VALID_MS = 30000, // the runner accepts votes for this long after it has drawn their challenge
 };
 
-struct ballot_value {      // what a voter remembers
-    struct hash list;      // id of the voter list, or zero if there is none
-    struct hash run;       // identifies the run within its job, whatever the schedule version and trigger
-    struct hash alias;     // the same by local time, which zone rules do not change; otherwise equal to `run`
-    struct node_id target; // the task, as in struct ledger_occurrence
+struct ballot_value {       // what a voter remembers
+    struct hash list;       // id of the voter list, or zero if there is none
+    struct hash run;        // identifies the run within its job, whatever the schedule version and trigger
+    struct hash alias;      // the same by local time or lineage, which more nodes agree on; or equal to `run`
+    struct node_id target;  // the task, as in struct ledger_occurrence
     struct hash occurrence; // the task's id in the ledger
     int64_t date_ms;
     uint16_t attempt;

@@ -51,6 +51,19 @@ struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_
     return due_ms ? (struct ledger_root){.time_ms = due_ms} : *stored;
 }
 
+uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-lineage-1");
+    hasher_add_text(&hasher, job);
+    hasher_add_u64(&hasher, lineage);
+    if (!lineage)
+        hasher_add(&hasher, cause->b, sizeof cause->b);
+    const struct hash hash = hasher_finish(&hasher);
+    struct reader reader = reader_of(bytes_of(hash.b, sizeof hash.b));
+    return reader_u64(&reader) | 1;
+}
+
 bool ledger_root_is_zero(const struct ledger_root *root)
 {
     return !root->time_ms && hash_is_zero(&root->cause);
@@ -215,6 +228,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_INSTANT(210, struct ledger_claim, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_claim, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_claim, root.request),
+    CODEC_ANY(511, struct ledger_claim, root.lineage),
 };
 static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger_claim),
                                           .read = ledger_check_claim, .write = ledger_write_claim};
@@ -302,6 +316,7 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_INSTANT(210, struct ledger_result, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_result, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
+    CODEC_ANY(511, struct ledger_result, root.lineage),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
@@ -333,6 +348,7 @@ static const struct codec_field SKIP_FIELDS[] = {
     CODEC_INSTANT(210, struct ledger_skip, root.time_ms),
     CODEC_ID_OR_ZERO(211, struct ledger_skip, root.cause),
     CODEC_ID_OR_ZERO(510, struct ledger_skip, root.request),
+    CODEC_ANY(511, struct ledger_skip, root.lineage),
     CODEC_BYTES(330, struct ledger_skip, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
 };
 static const struct codec_record SKIP = {CODEC_ROWS(SKIP_FIELDS, struct ledger_skip),

@@ -69,10 +69,16 @@ struct ledger_root {
     // The run request that limits this part of the chain to some nodes, or zero. It is ignored when results
     // are paired (node/core/triggers/sources/targeted_chain.h).
     struct hash request;
+    // For a dependent run, a hash of the first cause and of the jobs in between; otherwise 0. Together with
+    // `time_ms` it names the run whatever the versions of those jobs. It is ignored when results are paired.
+    uint64_t lineage;
 };
 // Returns the root of a run from the `root` field of its record. A run with a due time, including a backfill,
 // is its own root, which is not stored.
 struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_ms);
+// Returns the lineage that a run of `job` passes downstream; never 0. It extends the run's own `lineage`, or
+// begins with its `cause` if that is 0.
+uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause);
 bool ledger_root_is_zero(const struct ledger_root *root);
 
 struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node

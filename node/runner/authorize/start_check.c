@@ -386,9 +386,6 @@ static int rule_at_most_once(struct check *check)
                                      .due_ms = check->start->due_ms + check->start->zone_shift_ms,
                                      .zone = zone_files_zone(check->context->zones, definition->zone),
                                      .root = check->upstream_root};
-    if (!check->request && check->upstream && check->upstream_count &&
-        check->upstream->results[0]->is_scheduled)
-        start.scheduled_upstream = check->upstream->results[0]->job;
     if (check->request)
         start.root.time_ms =
             MAX_OF(stamp_wall_ms(check->request->request.stamp), check->request->request.not_before_ms);

@@ -51,6 +51,15 @@ static void set_alias(const struct ballot_box_start *start, struct ballot_value 
         hash_run(is_repeat ? "repeated" : "local", local_ms, bytes_of_text(start->definition->zone));
 }
 
+// Names a dependent run by its lineage too. An ordinary upstream job that is edited during a partition runs
+// under two ids, and so does every job downstream of it.
+static struct hash hash_lineage(const struct ledger_root *root)
+{
+    CLEANUP(buffer_deinit) struct buffer lineage = {0};
+    buffer_add_u64(&lineage, root->lineage);
+    return hash_run("after", root->time_ms, buffer_view(&lineage));
+}
+
 struct ballot ballot_box_describe(const struct ballot_box_start *start, const struct authority_log *log)
 {
     const struct definition *definition = start->definition;
@@ -77,9 +86,8 @@ struct ballot ballot_box_describe(const struct ballot_box_start *start, const st
     ballot.value.alias = ballot.value.run;
     if (is_scheduled)
         set_alias(start, &ballot.value);
-    // An ordinary upstream job can run one due time under two schedule versions, and so under two ids.
-    else if (start->scheduled_upstream && trigger && !trigger->all)
-        ballot.value.alias = hash_run("after", start->root.time_ms, bytes_of_text(start->scheduled_upstream));
+    else if (trigger && trigger->kind == DEFINITION_AFTER && !trigger->all)
+        ballot.value.alias = hash_lineage(&start->root);
     return ballot;
 }
 

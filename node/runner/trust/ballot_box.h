@@ -31,7 +31,6 @@ struct ballot_box_start { // a start that has passed the other runner rules
     const struct zone *zone; // the job's, if there is a due time
     // For a run with a cause: the time of its run request or event, or the root of its upstream results
     struct ledger_root root;
-    const char *scheduled_upstream; // the job whose scheduled run has triggered this one, or NULL
 };
 
 void ballot_box_deinit(struct ballot_box *box);

@@ -311,7 +311,6 @@ static struct proofs_result result_of(const struct event_row *row)
     struct proofs_result result = {.signer = row->signer,
                                    .statement = signer_statement_of(row),
                                    .is_task = !node_id_is_zero(&occurrence->target),
-                                   .is_scheduled = hash_is_zero(&occurrence->cause),
                                    .upstream = {.occurrence = row_upstream_id(row, occurrence),
                                                 .due_ms = occurrence->due_ms,
                                                 .root = row_root(row),

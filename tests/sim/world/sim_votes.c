@@ -41,11 +41,6 @@ static struct ballot describe(const struct sim_runner *runner, const struct fram
         start.root = cause_root(&core->sources, job, &key);
     else if (job)
         start.root.time_ms = cause_triggered_ms(&core->sources, job, &key);
-    for (size_t i = 0; job && !key.due_ms && i < core->sources.completions.count; i++) {
-        const struct completions_item *item = core->sources.completions.items[i];
-        if (hash_equal(&item->result.occurrence.hash, &key.cause) && hash_is_zero(&item->occurrence.cause))
-            start.scheduled_upstream = item->occurrence.job;
-    }
     return ballot_box_describe(&start, &runner->authority);
 }
 

@@ -24,6 +24,8 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
 {
     struct ledger_root root = upstream_key_of(of, &view->results[chosen[0]]).root;
     root.request = (struct hash){{0}};
+    if (of->trigger->all) // a join has one run per key, whichever results completed it
+        root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     if (!view->is_per_node)
         return root;
     if (!of->trigger->all)

@@ -496,24 +496,54 @@ static void retry_assigned_to_a_dead_node_does_not_keep_the_job_busy(void **stat
     }
 }
 
+// Defines the chain export -> convert -> check -> pay from step `first` on. Only pay has the guarantee.
+static void define_chain(struct sim *sim, size_t first)
+{
+    static const char *const UPSTREAM[] = {"main/export", "main/convert", "main/check"};
+    static const char *const NAMES[] = {"convert", "check", "pay"};
+    static const struct definition_trigger AFTER[] = {
+        {.kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1},
+        {.kind = DEFINITION_AFTER, .jobs = UPSTREAM + 1, .job_count = 1},
+        {.kind = DEFINITION_AFTER, .jobs = UPSTREAM + 2, .job_count = 1}};
+    for (size_t i = first; i < COUNT_OF(NAMES); i++)
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = NAMES[i],
+                                                         .waits = &AFTER[i == first ? 0 : i],
+                                                         .guarantee = i == 2 ? DEFINITION_AT_MOST_ONCE
+                                                                             : DEFINITION_AT_LEAST_ONCE});
+}
+
 static void upstream_that_runs_under_two_schedules_triggers_one_start(void **state)
 {
     (void)state;
-    static const char *const UPSTREAM[] = {"main/export"};
+    for (size_t first = 0; first < 3; first++) {
+        struct sim_job upstream = {.name = "export", .every_ms = PAY.every_ms, .anchor_ms = PAY.anchor_ms};
+        struct sim *sim = begin(&upstream);
+        define_chain(sim, first);
+        scenario_until(sim, AT("10:01:10"));
+        scenario_partition(sim, N1 | N2, N3 | N4 | N5);
+        upstream.every_ms = MINUTES(30);
+        scenario_define(sim->nodes[2], &upstream);
+        expect_starts_by(sim, "10:02:10", 1);
+        assert_int_equal(scenario_starts(sim, "export"), 2);
+        sim_net_heal_all(sim);
+        expect_starts_by(sim, "10:03:30", 1);
+        scenario_end(sim);
+    }
+}
+
+static void two_upstream_jobs_with_one_due_time_trigger_two_starts(void **state)
+{
+    (void)state;
+    static const char *const UPSTREAM[] = {"main/east", "main/west"};
     static const struct definition_trigger AFTER = {
-        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1};
-    struct sim_job upstream = {.name = "export", .every_ms = PAY.every_ms, .anchor_ms = PAY.anchor_ms};
+        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 2};
+    struct sim_job upstream = {.name = "east", .every_ms = PAY.every_ms, .anchor_ms = PAY.anchor_ms};
     struct sim *sim = begin(&upstream);
-    scenario_define(sim->nodes[0],
-                    &(struct sim_job){.name = "pay", .waits = &AFTER, .guarantee = PAY.guarantee});
-    scenario_until(sim, AT("10:01:10"));
-    scenario_partition(sim, N1 | N2, N3 | N4 | N5);
-    upstream.every_ms = MINUTES(30);
-    scenario_define(sim->nodes[2], &upstream);
-    expect_starts_by(sim, "10:02:10", 1);
-    assert_int_equal(scenario_starts(sim, "export"), 2);
-    sim_net_heal_all(sim);
-    expect_starts_by(sim, "10:03:30", 1);
+    upstream.name = "west";
+    scenario_define(sim->nodes[0], &upstream);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "export", .waits = &AFTER});
+    define_chain(sim, 1);
+    expect_starts_by(sim, "10:02:30", 2);
     scenario_end(sim);
 }
 
@@ -536,6 +566,7 @@ int main(void)
         cmocka_unit_test(clock_set_back_during_the_vote_starts_nothing_early),
         cmocka_unit_test(retry_assigned_to_a_dead_node_does_not_keep_the_job_busy),
         cmocka_unit_test(upstream_that_runs_under_two_schedules_triggers_one_start),
+        cmocka_unit_test(two_upstream_jobs_with_one_due_time_trigger_two_starts),
         cmocka_unit_test(pause_ends_the_wait),
         cmocka_unit_test(restored_voter_abstains_until_it_has_copied_all_votes),
         cmocka_unit_test(new_list_waits_for_seals_and_refuses_older_runs),
