@@ -97,6 +97,8 @@ def sample_baselines(nodes, members, mark):
             sleep_until_jobs_end()
             samples["round trip"].append(duration_ms(lambda: (echo.send(bytes(200)), echo.recv(200))))
             samples["synced write"].append(duration_ms(lambda: (file.write(bytes(4096)), os.fdatasync(file.fileno()))))
+            bare_vote = subprocess.check_output([os.path.join(os.path.dirname(mark), "bench_vote"), path("")])
+            samples["vote"].append(json.loads(bare_vote)["vote_ms"])
             for run in (etcd.Member.run_connected, etcd.Member.run_with_etcdctl) if members else ():
                 time.sleep(0.03)
                 begun = time.time()
@@ -122,6 +124,8 @@ def measure_start_delay(table, rounds, mark, links, network_kind):
             table.add(f"{links}: at-most-once start delay p50 (bare: ordinary job)", voted, ordinary, "ms")
             table.add(f"  {links}: added delay (bare: 2 round trips + 2 synced writes)", voted - ordinary,
                       2 * (bare["round trip"] + bare["synced write"]), "ms", "<= 1")
+            if network_kind is network.Namespaces:
+                table.add(f"  {links}: added delay (bare: a minimal vote, on one shared disk)", voted - ordinary, bare["vote"], "ms")
             for name in ("round trip", "synced write"):
                 table.add(f"  {links}: added delay (bare: 1 {name})", voted - ordinary, bare[name], "ms")
             table.add(f"  {links}: start delay (bare: ordinary job that skips its sync)", voted, unsynced, "ms")
