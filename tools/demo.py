@@ -162,7 +162,7 @@ class Demo:
     def runs(self, name, job, *options):
         """Returns the job's rows, with each run on several nodes replaced by its tasks."""
         runs = self.query(name, "runs", job, "--limit", "500", *options)["items"]
-        return [row for run in runs for row in run.get("parts") or [run]]
+        return [row for run in runs for row in run.get("tasks") or [run]]
 
     def ended(self, name, job):
         return [row for row in self.runs(name, job) if row["outcome"]]

@@ -80,7 +80,7 @@ static const struct command_option JOIN[] = {
     {"at", "HOST:PORT", .help = "the address of the inviting node, if the one in the token is out of date",
      .is_repeatable = true},
     {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
-    {"anew", NULL,
+    {"new-identity", NULL,
      .help = "discard the node that is set up here, with its keys and history, and join as a new node"},
     {"service", NULL, .help = "also install and start the agent as a system service"},
     {"profile", "NAME", .help = "with --service: the agent's network profile: lan, wan or metered",

@@ -71,7 +71,7 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
     {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, order (a manual run), "
                               "retry (by `katydid retry`), "
-                              "event, after, boot, member, file or news (an alert)"},
+                              "event, after, boot, member, file or alert (an alert)"},
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; order for a manual run"},
     {"KATYDID_OUTPUT",
@@ -96,7 +96,7 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_UPSTREAM_OUTCOME", .help = "the outcomes of the upstream jobs, in the same order"},
     {"KATYDID_UPSTREAM_RUNS", .help = "the run ids of the upstream jobs, or - where there is none"},
     {"KATYDID_UPSTREAM_DUE", .help = "the due times of the upstream jobs, or - where there is none"},
-    {"KATYDID_NEWS, KATYDID_PROGRAM, KATYDID_DIR",
+    {"KATYDID_ALERT, KATYDID_PROGRAM, KATYDID_DIR",
      .help = "for alert channels: the alert, the katydid binary and the data directory"},
     {"KATYDID_DIR", .help = "the default for --dir", .heading = "Read by the katydid command"},
     {"KATYDID_KEYS", .help = "the default for --keys"},

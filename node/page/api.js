@@ -64,7 +64,7 @@ const TIME_KEYS = ["retry", "due", "triggered", "last_due", "claimed", "started"
 // The API sends times as RFC 3339 or null. This adds KEY_ms beside each: Unix milliseconds, or 0.
 function addMilliseconds(object) {
     for (const key of TIME_KEYS) if (key in object) object[`${key}_ms`] = Date.parse(object[key]) || 0;
-    [object.last, object.parts, object.story, object.runs].flat().filter(Boolean).forEach(addMilliseconds);
+    [object.last, object.tasks, object.event_log, object.runs].flat().filter(Boolean).forEach(addMilliseconds);
     return object;
 }
 
@@ -77,8 +77,8 @@ export async function ask(path, parameters, options) {
 
 // Returns the objects of one kind, as in itemsOf(answer, "run"); none if there is no answer yet.
 export const itemsOf = (answer, name) => answer?.replies.flatMap((reply) => reply[name] ?? []) ?? [];
-// Returns the runs, each followed by its tasks. `fields` must include "parts".
-export const runsWithTasks = (answer) => itemsOf(answer, "run").flatMap((run) => [run, ...run.parts]);
+// Returns the runs, each followed by its tasks. `fields` must include "tasks".
+export const runsWithTasks = (answer) => itemsOf(answer, "run").flatMap((run) => [run, ...run.tasks]);
 // Returns the queue entries of all nodes. `fields` must include "runs".
 export const queueEntriesOf = (answer) => itemsOf(answer, "queue").flatMap((queue) => queue.runs);
 

@@ -64,11 +64,11 @@ function EditConflicts() {
 function Clones({ findings }) {
     const asked = useQuery("/v1/members", { fields: "name,clone_address" }, { on: kinds("member"), everyMs: 5000 });
     const clones = itemsOf(asked.answer, "member").filter(({ clone_address }) => clone_address);
-    const own = findings.filter(({ matter, subject }) => matter === "clone" && !clones.some(({ name }) => name === subject));
+    const own = findings.filter(({ topic, subject }) => topic === "clone" && !clones.some(({ name }) => name === subject));
     const total = clones.length + own.length;
     return (
         <ProblemSection title="Clones" total={total && count(total, "node")} asked={asked} none="No cloned nodes."
-            advice="A clone runs no jobs. To make it a separate node, run `katydid join --anew -` on it with a token from `katydid invite`.">
+            advice="A clone runs no jobs. To make it a separate node, run `katydid join --new-identity -` on it with a token from `katydid invite`.">
             <Table rows={clones} columns={[["Node", ({ name }) => <NodeLink name={name} />], ["Clone address", (member) => member.clone_address]]} />
             <Findings findings={own} />
         </ProblemSection>

@@ -7,14 +7,14 @@ import { count, isFailure, isFinal, number, some } from "./format.js";
 
 const OFFLINE_COUNT_MAX = 3, JOB_COUNT = 5;
 
-const isOfJob = ({ matter }) => matter === "job" || matter === "channel";
+const isOfJob = ({ topic }) => topic === "job" || topic === "channel";
 export const endOf = (job) => (name, run) => name === "run" && run.job === job && run.outcome;
 
 // Shows the job's most recent finished run, if that run was unsuccessful.
 function LastFailure({ job }) {
-    const fields = "job,run,due,ended,node,outcome,retrying,reason,is_part";
+    const fields = "job,run,due,ended,node,outcome,retrying,reason,is_task";
     const { answer } = useQuery("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
-    const run = itemsOf(answer, "run").find((row) => isFinal(row) && !row.is_part);
+    const run = itemsOf(answer, "run").find((row) => isFinal(row) && !row.is_task);
     return run && isFailure(run.outcome) && (
         <div class="quiet">
             {run.outcome} <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
@@ -26,20 +26,20 @@ function LastFailure({ job }) {
 // Converts a job listed by /v1/jobs?failed=true into a finding in the format of /v1/status.
 export function findingOf({ name, last, problem }) {
     const [, channel] = /^notify\/(.*)/.exec(name) ?? [], what = problem ?? last?.outcome ?? "failed";
-    if (channel) return { matter: "channel", subject: name, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
-    return { matter: "job", subject: name, text: `job ${name}: ${what}${problem ? "" : `; \`katydid why ${name}\``}` };
+    if (channel) return { topic: "channel", subject: name, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
+    return { topic: "job", subject: name, text: `job ${name}: ${what}${problem ? "" : `; \`katydid why ${name}\``}` };
 }
 
 // Returns the findings to display. /v1/status holds at most 15, with jobs last, so a large outage could hide failing
 // jobs. Many offline nodes are therefore merged into one line, and failing jobs are fetched separately if the list was
 // truncated.
 export function useFindings(findings, members) {
-    const rest = findings.find(({ matter }) => matter === "more");
+    const rest = findings.find(({ topic }) => topic === "more");
     const parameters = { failed: true, limit: JOB_COUNT, fields: "name,last,problem,match_count" };
     const { answer } = useQuery(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isFailure(run.outcome), everyMs: 5000 });
     const offline = members.filter(({ state }) => state === "dead").map(({ name }) => name), areMany = offline.length > OFFLINE_COUNT_MAX;
     const jobs = itemsOf(answer, "job"), moreCount = (itemsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
-    const isShownElsewhere = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && offline.includes(finding.subject));
+    const isShownElsewhere = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.topic === "node" && offline.includes(finding.subject));
     return [
         areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(offline.length)} nodes are offline: ${some(offline)}` },
         ...findings.filter((finding) => !isShownElsewhere(finding)),
@@ -49,9 +49,9 @@ export function useFindings(findings, members) {
     ].filter(Boolean);
 }
 
-function linkOf({ matter, subject }) {
-    if (isOfJob({ matter })) return linkTo("jobs", subject);
-    return subject && matter !== "operator" ? linkTo("nodes", subject) : "";
+function linkOf({ topic, subject }) {
+    if (isOfJob({ topic })) return linkTo("jobs", subject);
+    return subject && topic !== "operator" ? linkTo("nodes", subject) : "";
 }
 
 // Renders one finding. A summary line links as a whole; otherwise only the job or node name is a link.

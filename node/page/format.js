@@ -58,7 +58,7 @@ export const some = (names, limit = 3) =>
 const TONES = {
     good: ["ok", "alive"],
     bad: ["failed", "timeout", "lost", "denied", "dead"],
-    warn: ["missed", "blocked", "overdue", "retrying", "suspect", "unheard"],
+    warn: ["missed", "blocked", "overdue", "retrying", "suspect", "unconfirmed"],
     busy: ["running"],
 };
 export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "–" };

@@ -13,7 +13,7 @@ export const TONE_BITS = 31;
 export const ROW_COUNT_MAX = 250000;
 
 const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
-const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,retrying,reason,started,ended,jitter_ms,part_count,part,parts,duplicate_count,cause";
+const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,retrying,reason,started,ended,jitter_ms,task_count,task,tasks,duplicate_count,cause";
 const PAGE_LIMIT = 200;
 const YOUNG_MS = 30000; // records may still arrive this long after a due time, even without an event
 const AGAIN_MS = { invalidated: 500, young: 3000, open: 20000, partial: 300000 };
@@ -29,7 +29,7 @@ const didNotRun = (row) => !row.node || ["missed", "blocked", "skipped"].include
 async function loadRuns(query, signal) {
     const answer = await ask("/v1/runs", { ...query, limit: PAGE_LIMIT, fields: FIELDS }, { signal });
     // A fan-out run has no command; only its tasks are drawn, once their nodes have recorded them
-    const rows = runsWithTasks(answer).filter((row) => !row.part_count && (!row.part || row.run || row.outcome));
+    const rows = runsWithTasks(answer).filter((row) => !row.task_count && (!row.task || row.run || row.outcome));
     const duplicated = rows.filter((row) => row.duplicate_count), known = new Set(duplicated.map((row) => row.run));
     for (let until_ms = duplicated[0]?.due_ms; until_ms; ) {
         const more = { ...query, since_ms: duplicated.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };

@@ -1,4 +1,4 @@
-// incidents.js - derives takeovers, network partitions and node outages from the nodes' event logs (/v1/story).
+// incidents.js - derives takeovers, network partitions and node outages from the nodes' event logs (/v1/event-log).
 //
 // A node only logs which peers it lost contact with. If two nodes lost each other at the same time, both were alive and
 // the network was partitioned. A partition can thus be recognized only after it heals; until then the other side
@@ -14,9 +14,9 @@ async function loadEntries({ job, sinceMs, untilMs }, signal) {
     const lines = [];
     let since_ms = sinceMs, lastJob;
     for (let page = 0; since_ms && page < PAGE_COUNT_MAX; page++) {
-        const answer = await ask("/v1/story", { job, since_ms, until_ms: untilMs, fields: "at,node,job,kind,about" }, { signal });
-        lines.push(...itemsOf(answer, "story").filter((line) => line.kind !== "other"));
-        lastJob = itemsOf(answer, "story").findLast((line) => line.job)?.job ?? lastJob;
+        const answer = await ask("/v1/event-log", { job, since_ms, until_ms: untilMs, fields: "at,node,job,kind,about" }, { signal });
+        lines.push(...itemsOf(answer, "event_log").filter((line) => line.kind !== "other"));
+        lastJob = itemsOf(answer, "event_log").findLast((line) => line.job)?.job ?? lastJob;
         since_ms = answer.end.next_ms;
     }
     return { lines, cutMs: since_ms, lastJob };
@@ -66,7 +66,7 @@ function mergeBands(bands) {
 // reported from this node's side.
 export function incidentsOf(eventLog, members, now) {
     const self = members.find((member) => member.self)?.name, losses = lossesOf(eventLog), bands = [];
-    const gone = new Map(members.filter((member) => ["dead", "left", "unheard"].includes(member.state)).map((member) => [member.name, member]));
+    const gone = new Map(members.filter((member) => ["dead", "left", "unconfirmed"].includes(member.state)).map((member) => [member.name, member]));
     // Start times by node. A node that kept running was not offline, however long a new peer took to find it.
     const startsOf = new Map();
     for (const { kind, node, at_ms } of eventLog.lines) if (kind === "started") startsOf.set(node, [...(startsOf.get(node) ?? []), at_ms]);

@@ -10,7 +10,7 @@ import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { shortJob, time } from "./format.js";
 
 const RUN_COUNT = 25;
-const FIELDS = "name,version,when_text,where_text,guarantee,owner,keepers,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
+const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
 
 // Returns the names of the jobs running on any node, optionally limited to `job`. A job's `running` field cannot be
 // used, because it covers only the queried node.
@@ -116,7 +116,7 @@ export function Job({ subject }) {
                             ["Last run", <JobState job={job} running={running} />],
                             [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
                             ["Owner", job.owner ? <NodeLink name={job.owner} /> : "none"],
-                            ["Replicas", job.keepers.join(", ")],
+                            ["Replicas", job.replicas.join(", ")],
                             ["If a node fails", job.owner && <Failover job={job} />],
                         ]} />
                     </Section>

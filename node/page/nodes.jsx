@@ -8,18 +8,18 @@ import { QueueTable } from "./rows.jsx";
 import { count, duration, number, size } from "./format.js";
 
 const JOB_COUNT = 20, QUEUE_LIMIT = 20;
-export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
+export const HEALTH_FIELDS = "id,name,state,isolated,accepts_work,clock_trusted,silent_ms,clone_address";
 const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via,profile`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
 export function problemOf(member) {
     if (member.state === "dead") return `offline for ${duration(member.silent_ms, 1)}`;
     if (member.state === "suspect") return `unresponsive for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "unheard") return "is its agent running?";
+    if (member.state === "unconfirmed") return "is its agent running?";
     if (member.state === "left") return "";
     if (member.clone_address) return "cloned";
     if (member.isolated) return "isolated";
-    return DISKS[member.meter?.storage] ?? (!member.takes_work ? "not accepting jobs" : member.clock_trusted ? "" : "clock not trusted");
+    return DISKS[member.metrics?.storage] ?? (!member.accepts_work ? "not accepting jobs" : member.clock_trusted ? "" : "clock not trusted");
 }
 
 export const isUnhealthy = (member) => problemOf(member) !== "";
@@ -38,20 +38,20 @@ function clockOf({ state, clock_offset_ms: offsetMs, clock_trusted }) {
     return state === "alive" && [offset, !clock_trusted && "not trusted"].filter(Boolean).join(", ");
 }
 
-const diskOf = ({ meter }) => meter && <>{size(meter.storage_bytes)} used<span class="quiet">, {size(meter.disk_free_bytes)} free</span></>;
+const diskOf = ({ metrics }) => metrics && <>{size(metrics.storage_bytes)} used<span class="quiet">, {size(metrics.disk_free_bytes)} free</span></>;
 
 const loadOf = (counts) =>
     counts && (["running", "frozen", "waiting"].filter((name) => counts[name]).map((name) => `${number(counts[name])} ${name}`).join(", ") || "idle");
 
 const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{problemOf(member)}</span></>;
 
-// Returns all nodes, each with its metrics in `meter` if it replied, and the state of the two requests.
+// Returns all nodes, each with its metrics in `node_metrics` if it replied, and the state of the two requests.
 function useMembers(on, more = "") {
     const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
     const members = useQuery("/v1/members", { fields: `${LIST_FIELDS}${more}` }, { on: kinds("member"), everyMs: 5000 });
     const meters = useQuery("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
-    const meterOf = new Map(itemsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
-    const all = itemsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : meterOf.get(member.name) }));
+    const metricsOf = new Map(itemsOf(meters.answer, "node_metrics").filter(({ answered }) => answered).map((metrics) => [metrics.node, metrics]));
+    const all = itemsOf(members.answer, "member").map((member) => ({ ...member, metrics: member.state === "left" ? undefined : metricsOf.get(member.name) }));
     return { all: inOrder(all), members, meters };
 }
 
@@ -59,8 +59,8 @@ const COLUMNS = [
     ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this node</span>}</>, "name"],
     ["State", (member) => <MemberState member={member} />, "stacked"],
     ["Role", ({ role }) => role, "tight wide"],
-    ["Queue", ({ meter }) => loadOf(meter), "load"],
-    ["Jobs", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
+    ["Queue", ({ metrics }) => loadOf(metrics), "load"],
+    ["Jobs", ({ name, metrics }) => metrics && <a href={linkTo("jobs", "", { node: name })}>{number(metrics.jobs_owned)}</a>, "amount"],
     ["Clock offset", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
     ["Path", pathOf, "tight wide apart"],
@@ -146,7 +146,7 @@ function Node({ name, status }) {
     return (
         <>
             <h1>{name} <small><MemberState member={member} /></small></h1>
-            <Findings findings={findings.filter(({ matter, subject }) => subject === name && ["node", "clone"].includes(matter))} />
+            <Findings findings={findings.filter(({ topic, subject }) => subject === name && ["node", "clone"].includes(topic))} />
             <div class="columns">
                 <div>
                     <Section title="Machine">

@@ -19,7 +19,7 @@ function Conflicts() {
 }
 
 function Head({ node, members }) {
-    const offline = node.members.dead, unheard = members.filter(({ state }) => state === "unheard").length;
+    const offline = node.members.dead, unheard = members.filter(({ state }) => state === "unconfirmed").length;
     const all = node.members.alive + node.members.suspect + offline + unheard;
     return (
         <>
@@ -105,7 +105,7 @@ function lastEnded(runs) {
 // A run on every node has no event of its own, so the end of a task makes the page ask for the runs of that job.
 function RecentRuns() {
     const [streamed, setStreamed] = useState([]), staleJobs = useRef(new Set()).current;
-    const hasEnded = (run) => isFinal(run) && !run.is_part;
+    const hasEnded = (run) => isFinal(run) && !run.is_task;
     const add = (runs) => setStreamed((old) => lastEnded([...runs, ...old]));
     useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && add([run])), []);
     async function loadStale(signal) {
@@ -116,7 +116,7 @@ function RecentRuns() {
             add(itemsOf(answer, "run").filter(hasEnded));
         }
     }
-    const folded = useLoad("stale", loadStale, { on: (name, run) => name === "run" && run.is_part && isFinal(run) && staleJobs.add(run.job) });
+    const folded = useLoad("stale", loadStale, { on: (name, run) => name === "run" && run.is_task && isFinal(run) && staleJobs.add(run.job) });
     const asked = useQuery("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
     const runs = lastEnded([...streamed, ...itemsOf(asked.answer, "run").filter(hasEnded)]);
     return (

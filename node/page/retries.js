@@ -16,7 +16,7 @@ export async function loadRetries(rows, signal) {
     for (const { job, run, node, state, start_ms } of queueEntriesOf(await queues.answer)) {
         if (state === "waiting" || !failed.some((row) => row.job === job) || rows.some((row) => row.run === run)) continue;
         // Look up the authoritative run of the retry's due time.
-        const decided = runsWithTasks(await ask("/v1/runs", { job, run, fields: "run,parts" }, { signal }));
+        const decided = runsWithTasks(await ask("/v1/runs", { job, run, fields: "run,tasks" }, { signal }));
         const row = failed.find((one) => decided.some((other) => other.run === one.run));
         if (row) found.push({ ...row, run, node, outcome: null, reason: null, started_ms: start_ms, ended_ms: 0, attempt: 0, cpu_ms: 0, memory_bytes: 0, frozen_ms: 0, isRetry: true });
     }

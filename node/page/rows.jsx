@@ -8,19 +8,19 @@ import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
 const STRIP_COUNT = 12;
-export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,reason_code,claimed,started,ended,is_part,part_count,duplicate_of";
+export const RUN_FIELDS = "job,run,due,triggered,last_due,count,node,outcome,retrying,manual_retry,reason,reason_code,claimed,started,ended,is_task,task_count,duplicate_of";
 
 export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms || run.claimed_ms;
 
 // Returns the runs in a response, excluding tasks of fan-out runs and runs that are claimed but not yet due.
 export const runsOf = (answer) =>
-    itemsOf(answer, "run").filter((run) => !run.is_part && (run.outcome || run.started_ms || run.due_ms <= nowMs()));
+    itemsOf(answer, "run").filter((run) => !run.is_task && (run.outcome || run.started_ms || run.due_ms <= nowMs()));
 
 const remarkOf = (run) => [
     run.count > 1 && count(run.count, "due time"),
     run.manual_retry && "manual retry",
     run.duplicate_of && "duplicate run",
-    (run.outcome || run.part_count) && run.reason_code !== "voted" && run.reason,
+    (run.outcome || run.task_count) && run.reason_code !== "voted" && run.reason,
 ].filter(Boolean).join("; ");
 
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
@@ -31,7 +31,7 @@ export const RunTable = ({ runs, hasJob }) => (
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
-        ["Node", (run) => (run.part_count ? count(run.part_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
+        ["Node", (run) => (run.task_count ? count(run.task_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />
 );
@@ -82,7 +82,7 @@ export function JobStrip({ job }) {
         observer.observe(place.current);
         return () => observer.disconnect();
     }, []);
-    const load = (signal) => throttled(() => ask("/v1/runs", { job, keepers: true, limit: STRIP_COUNT + 2, fields: RUN_FIELDS }, { signal }));
+    const load = (signal) => throttled(() => ask("/v1/runs", { job, replicas: true, limit: STRIP_COUNT + 2, fields: RUN_FIELDS }, { signal }));
     const { answer, error } = useLoad(isVisible && job, load, { on: endOf(job), everyMs: 60000 });
     kept.current = answer ?? kept.current;
     const placeholder = error ? <span class="quiet">no answer</span> : isVisible && <span class="quiet waiting">loading…</span>;

@@ -20,8 +20,8 @@ async function loadRun(job, { at_ms, run }, signal) {
     const window = { since_ms: why.due_ms, until_ms: why.due_ms, limit: 200 }, rows = why.is_due ? await runs(window) : [];
     const duplicates = rows.some((row) => row.duplicate_count) ? await runs({ ...window, duplicates: true }) : [];
     const retries = await loadRetries(rows, signal), named = run && [...rows, ...duplicates, ...retries].find((row) => row.run?.startsWith(run));
-    const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.part === row?.part);
-    return { ...answer, why, row, retry, duplicates: duplicates.filter((one) => one.part === row?.part || row?.part_count) };
+    const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.task === row?.task);
+    return { ...answer, why, row, retry, duplicates: duplicates.filter((one) => one.task === row?.task || row?.task_count) };
 }
 
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
@@ -53,7 +53,7 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
     <Section title={title} aside={aside}>
         <Table rows={rows} columns={[
             ["Run", (row) => {
-                const name = row.part ?? row.run?.slice(0, 8);
+                const name = row.task ?? row.run?.slice(0, 8);
                 return row.run && row.run !== shown ? <a href={linkToRun(row)}>{name}</a> : name;
             }, "tight"],
             ["Outcome", (row) => <State word={stateOf(row)} />],
@@ -75,7 +75,7 @@ function EventLog({ lines, why, now }) {
     const shown = showsAll || !plain.length ? lines : plain;
     const toggle = <button class="link" onClick={() => setShowsAll(!showsAll)}>{showsAll ? "hide" : "show"} internal events</button>;
     return lines.length > 0 && (
-        <Section title="Event log" class="story" aside={plain.length > 0 && plain.length < lines.length && toggle}>
+        <Section title="Event log" class="event-log" aside={plain.length > 0 && plain.length < lines.length && toggle}>
             <Table rows={shown} columns={[
                 ["When", (line) => time(line.at_ms, now)],
                 ["Node", (line) => <NodeLink name={line.node} />],
@@ -88,12 +88,12 @@ function EventLog({ lines, why, now }) {
 function RunDetails({ answer, named }) {
     const { why, row, retry, duplicates } = answer, now = useNow(), { reason } = row ?? why;
     const outcome = row ? stateOf(row) : why.retrying ? "retrying" : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
-    const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.part_count && (row?.started_ms > 0 || isOther);
+    const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.task_count && (row?.started_ms > 0 || isOther);
     const spanMs = Math.max(60000, row?.started_ms ? 4 * ((row.ended_ms || now) - why.due_ms) : 0);
     const around = { job: why.job, span_ms: spanMs, until_ms: why.due_ms + Math.round(0.6 * spanMs) };
     return (
         <>
-            <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.triggered_ms, now)}</span></h1>
+            <h1><JobLink job={why.job} /> {row?.task} <span class="quiet">{time(why.triggered_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
             {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
@@ -107,8 +107,8 @@ function RunDetails({ answer, named }) {
                 )}
                 <div>
                     <Runs title="Duplicate runs" aside={count(duplicates.length, "run")} rows={duplicates} shown={row?.run} now={now} />
-                    <Runs title="Tasks" rows={why.parts} shown={row?.run} now={now} />
-                    <EventLog lines={why.story} why={why} now={now} />
+                    <Runs title="Tasks" rows={why.tasks} shown={row?.run} now={now} />
+                    <EventLog lines={why.event_log} why={why} now={now} />
                 </div>
             </div>
         </>

@@ -52,7 +52,7 @@ function RunTip({ row }) {
     ];
     return (
         <>
-            <div><strong>{row.job}</strong> {row.part} <State word={outcomeOf(row)} /> {row.started_ms > 0 && `on ${row.node}`}</div>
+            <div><strong>{row.job}</strong> {row.task} <State word={outcomeOf(row)} /> {row.started_ms > 0 && `on ${row.node}`}</div>
             <div>{details.filter(Boolean).join(", ")}</div>
             {row.outcome && <div class="quiet">{row.reason}</div>}
         </>

@@ -34,7 +34,7 @@ const uint32_t metrics_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 60
 
 const char *const metrics_class_names[] = {
     [METRICS_MEMBERSHIP] = "membership", [METRICS_TABLE] = "table",         [METRICS_LEDGER] = "ledger",
-    [METRICS_REPAIR] = "repair",         [METRICS_OWNERSHIP] = "ownership", [METRICS_QUERIES] = "questions",
+    [METRICS_REPAIR] = "repair",         [METRICS_OWNERSHIP] = "ownership", [METRICS_QUERIES] = "queries",
     [METRICS_OTHER] = "other",
 };
 

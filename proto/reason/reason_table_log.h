@@ -132,13 +132,13 @@
 #define REASON_TABLE_FINDING(ROW) \
     ROW(FINDING_EXPELLED, OTHER, \
         "this node was expelled from its fleet and runs no jobs; to rejoin, run `katydid invite` on " \
-        "another node, then `katydid join --anew -` here") \
+        "another node, then `katydid join --new-identity -` here") \
     ROW(FINDING_NOT_MEMBER, OTHER, \
         "this node is not a member of its fleet, because its admission is no longer valid; to rejoin, run " \
-        "`katydid invite` on another node, then `katydid join --anew -` here") \
+        "`katydid invite` on another node, then `katydid join --new-identity -` here") \
     ROW(FINDING_IS_CLONE, OTHER, \
         "this is a clone of node {node} at {address} and runs no jobs; to make it a separate node, run " \
-        "`katydid invite` on another node, then `katydid join --anew -` here") \
+        "`katydid invite` on another node, then `katydid join --new-identity -` here") \
     ROW(FINDING_DISK_FULL, OTHER, \
         "the disk is full: new job definitions are rejected; free some space in the node's directory" \
         "[, which needs {needed_kib:number} KiB free]") \
@@ -189,7 +189,7 @@
     ROW(FINDING_NODE_STALLED, OTHER, \
         "node {node} is stalled: {cause:reason}|; it owns only the jobs that no other node can run") \
     ROW(FINDING_NODE_CLONED, OTHER, \
-        "node {node} was cloned: the clone at {address} runs no jobs until you run `katydid join --anew " \
+        "node {node} was cloned: the clone at {address} runs no jobs until you run `katydid join --new-identity " \
         "-` there, with a token from `katydid invite`") \
     ROW(FINDING_DUPLICATE_NAME, OTHER, \
         "two nodes are named {node}: jobs pinned to that name run on the newer one; to remove the older " \

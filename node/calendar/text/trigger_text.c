@@ -77,7 +77,7 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         add_file(&phrase, trigger);
         break;
     case DEFINITION_ALERT:
-        phrase_add(&phrase, "news");
+        phrase_add(&phrase, "alert");
         break;
     }
     // Truncation may have cut a character in half. Remove any invalid text at the end, because messages

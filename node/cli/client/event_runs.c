@@ -66,7 +66,7 @@ static int report(const struct waiting *waiting, const struct control_run *row, 
                                   "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
         json_object_set_new(item, "name", json_string(name));
         if (tasks->count)
-            json_object_set_new(item, "parts", task_rows_document(tasks));
+            json_object_set_new(item, "tasks", task_rows_document(tasks));
         json_array_append_new(waiting->items, item);
     } else {
         print_line("%s: %s%s%s%s%s", name, ledger_status_text(row->status), row->reason[0] ? ": " : "",

@@ -240,7 +240,7 @@ bool nodes_list_kept(const struct directory *directory, const struct node_id *in
     list_admissions(directory, inviter, invite, false, out);
     if (out->size <= size_max)
         print_notice("more than %d nodes were admitted, so those that share one use of an invite lose their "
-                     "membership; run `katydid join --anew` on each one that is yours",
+                     "membership; run `katydid join --new-identity` on each one that is yours",
                      LIMIT_KEPT_COUNT_MAX);
     return out->size <= size_max;
 }

@@ -213,12 +213,12 @@ const struct job_key job_keys[] = {
      JOB_KEY_REPLACES, DEFINITION_MEMBER},
     {"member", "where", TRIGGER(LABELS, where, 0), NO_OPTION("watch only nodes that have these labels")},
     {"member", "node", TRIGGER(NAME, node, 0), NO_OPTION("watch only this node")},
-    {"news", "on", TRIGGER(WORDS, changes, DEFINITION_OF_ALL),
+    {"alert", "on", TRIGGER(WORDS, changes, DEFINITION_OF_ALL),
      OPTION(NULL, "jobs|machines", "run for alerts about jobs or nodes; `katydid notify add` writes this "
             "trigger", .default_text = "both"), .trigger = DEFINITION_ALERT},
-    {"news", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
+    {"alert", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
      NO_OPTION("alert only about these jobs", .default_text = "all jobs")},
-    {"news", "after", TRIGGER(SPAN, delay_ms, ANY_SPAN),
+    {"alert", "after", TRIGGER(SPAN, delay_ms, ANY_SPAN),
      NO_OPTION("how long a node must be offline, or a job blocked, before an alert", .default_text = "10m"),
      JOB_KEY_STORES_DEFAULT},
 

@@ -74,7 +74,7 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
     set_text(arena, alert, "on", about);
     set_list(line, "job", "jobs", arena, alert);
     set_text(arena, alert, "after", command_line_find(line, "after"));
-    job_file_set(arena, map, "news", alert);
+    job_file_set(arena, map, "alert", alert);
     return option_duration(line, "after", &delay_ms);
 }
 

@@ -288,7 +288,7 @@ static void name_task(const struct api *api, const struct history_item *due, cha
     text[0] = 0;
     if (place.number)
         snprintf(text, TASK_TEXT_SIZE, "%s %u/%u",
-                 definition && definition->fanout.kind == SPREAD_SHARDS ? "shard" : "part", place.number,
+                 definition && definition->fanout.kind == SPREAD_SHARDS ? "shard" : "task", place.number,
                  place.count);
     else if (due->is_task)
         snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));

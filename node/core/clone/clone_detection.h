@@ -21,7 +21,8 @@
 // CLONE_PROBE_MS over a link, first sending any run history and operator records that the fleet lacks. If one
 // of them moves, the other tries the old address and beacons find the new one. The active node can thus
 // publish the clone's address (`copy` in its alive record) until the clone gets its own identity (`join
-// --anew`), at which point the notice expires. The passive state is stored on disk and survives a restart.
+// --new-identity`), at which point the notice expires. The passive state is stored on disk and survives a
+// restart.
 #ifndef NODE_CORE_CLONE_CLONE_DETECTION_H
 #define NODE_CORE_CLONE_CLONE_DETECTION_H
 

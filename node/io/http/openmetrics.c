@@ -216,7 +216,7 @@ enum family {
     NODE_VERSION,
     // Reported for nodes that replied.
     UPTIME,
-    TAKES_WORK,
+    ACCEPTS_WORK,
     MEMBERS,
     CLOCK_TRUSTED,
     CLOCK_OFFSET,
@@ -253,7 +253,7 @@ static const struct {
     [NODE_ANSWERED] = {"node_answered", "gauge", "Whether the node replied; if 0, its other metrics are missing."},
     [NODE_VERSION] = {"node_info", "gauge", "The version of katydid on the node."},
     [UPTIME] = {"uptime_seconds", "gauge", "Time since the node's counters were last reset."},
-    [TAKES_WORK] = {"takes_work", "gauge", "0 while the node is drained, or cannot store records or start runs."},
+    [ACCEPTS_WORK] = {"accepts_work", "gauge", "0 while the node is drained, or cannot store records or start runs."},
     [MEMBERS] = {"members", "gauge", "Number of nodes by state as seen by this node, including itself."},
     [CLOCK_TRUSTED] = {"clock_trusted", "gauge", "0 while the node's clock is not trusted and it schedules no calendar jobs."},
     [CLOCK_OFFSET] = {"clock_offset_seconds", "gauge", "Offset of the node's clock from the median of the other nodes."},
@@ -290,7 +290,7 @@ static uint64_t gauge_of(enum family family, const struct control_metrics *repor
     const uint64_t values[FAMILY_COUNT] = {
         [NODE_UP] = report->state == CONTROL_ALIVE || report->state == CONTROL_SUSPECT,
         [NODE_ANSWERED] = report->answered,
-        [TAKES_WORK] = report->accepts_work,
+        [ACCEPTS_WORK] = report->accepts_work,
         [CLOCK_TRUSTED] = report->clock_trusted,
         [ZONES_DIFFERING] = report->zones_differing,
         [VOTERS_NEEDED] = report->voters_needed,

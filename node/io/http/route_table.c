@@ -74,11 +74,11 @@ static const struct route ROUTES[] = {
       PARAM(failed, BOOL, "Only runs whose outcome is not ok"),
       PARAM(node, TEXT, "Only runs and tasks on this node"),
       PARAM(duplicates, BOOL, "Only due times that ran more than once"),
-      {"keepers", "With `job`: query only its current replicas. "
+      {"replicas", "With `job`: query only its current replicas. "
                   "Skips the nodes that they refer to, so it may miss runs", MEMBER(replicas), BOOL, false},
       OF_RUN, LIMIT, LOCAL}},
 
-    {"/v1/story", "The event log, oldest first: takeovers, agent starts, nodes going offline",
+    {"/v1/event-log", "The event log, oldest first: takeovers, agent starts, nodes going offline",
      JSON(EVENT_LOG, KIND(EVENT_LOG)),
      {PARAM(job, JOB_NAME, "Only entries about this job or about nodes"),
       PARAM(since_ms, TIME, "At or after this time; pass end.next_ms for the next page"),

@@ -44,7 +44,7 @@ static void describe_trigger(struct object out, const void *item)
     if (object_has(out, trigger->kind == DEFINITION_MEMBER))
         object_flags(out, "member", definition_member_changes, trigger->changes);
     if (object_has(out, trigger->kind == DEFINITION_ALERT)) {
-        object_flags(out, "news", definition_subjects, trigger->changes);
+        object_flags(out, "alert", definition_subjects, trigger->changes);
         object_texts(out, "jobs", trigger->jobs, trigger->job_count);
         object_count(out, "after_ms", trigger->delay_ms);
     }
@@ -97,7 +97,7 @@ static void describe_state(struct object out, const struct control_job *job)
     object_text(out, "where_text", job->where);
     object_bool(out, "running", job->running);
     object_text_or_null(out, "owner", job->owner);
-    object_texts(out, "keepers", job->replicas, job->replica_count);
+    object_texts(out, "replicas", job->replicas, job->replica_count);
     object_time(out, "next", job->paused ? 0 : job->next_ms);
     if (object_has(out, job->next_time_count))
         object_times(out, "next_times", job->next_times_ms, job->next_time_count);
@@ -108,10 +108,10 @@ static void describe_state(struct object out, const struct control_job *job)
         object_bool(last, "incomplete", true);
     if (object_has(last, job->last_task_count)) {
         object_reason(last, "reason", job->last_reason);
-        object_count(last, "part_count", job->last_task_count);
-        object_count(last, "parts_ok", job->last_ok_count);
-        object_count(last, "parts_failed", job->last_failed_count);
-        object_count(last, "parts_offline", job->last_offline_count);
+        object_count(last, "task_count", job->last_task_count);
+        object_count(last, "tasks_ok", job->last_ok_count);
+        object_count(last, "tasks_failed", job->last_failed_count);
+        object_count(last, "tasks_offline", job->last_offline_count);
     }
     object_reason(out, "problem", job->problem);
     object_enum(out, "health", OBJECT_WORDS(STATES), job->health);
@@ -136,7 +136,7 @@ void job_json_describe(struct object out, const void *item)
     bool is_defined = job->definition.size && envelope_parse(job->definition, &envelope) == 0 &&
                       definition_decode(envelope.body, &arena, &definition) == 0;
     object_job(out, "name", job->job);
-    object_count(out, "life", is_defined ? definition.incarnation : job->incarnation);
+    object_count(out, "incarnation", is_defined ? definition.incarnation : job->incarnation);
     object_count(out, "version", is_defined ? definition.version : job->version);
     object_bool(out, "paused", job->paused);
     if (object_has(out, is_defined)) {

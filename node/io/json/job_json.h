@@ -5,7 +5,7 @@
 #include "node/io/json/json_object.h"
 
 // Describes a struct control_job. The definition is decoded but not verified: the command line verifies it
-// beforehand. A job without a definition (a deleted job, or a change event) has only `name`, `life`,
+// beforehand. A job without a definition (a deleted job, or a change event) has only `name`, `incarnation`,
 // `version` and `paused`.
 object_description job_json_describe;
 

@@ -3,7 +3,7 @@
 #include "node/io/json/job_json.h"
 
 // JSON names of enum values. Each list below must be in the order of its enum.
-const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unheard"};
+const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unconfirmed"};
 const char *const reply_json_member_roles[] = {"peer", "worker"};
 const char *const reply_json_voter_states[] = {"ready",           "recovering",   "pending",
                                                "clock_untrusted", "cannot_store", "offline",
@@ -24,7 +24,7 @@ static const char *const PUT_OUTCOMES[] = {"added", "known", "refused"};
 static void describe_finding(struct object out, const void *item)
 {
     const struct control_problem *finding = item;
-    object_enum(out, "matter", OBJECT_WORDS(MATTERS), finding->topic);
+    object_enum(out, "topic", OBJECT_WORDS(MATTERS), finding->topic);
     object_job(out, "subject", finding->subject);
     object_reason(out, "text", finding->text);
 }
@@ -66,7 +66,7 @@ static void describe_status(struct object out, const void *item)
     object_count(out, "owned", status->jobs_owned);
     object_count(out, "running", status->running);
     object_count(out, "queued", status->queued);
-    object_bool(out, "takes_work", status->accepts_work);
+    object_bool(out, "accepts_work", status->accepts_work);
     object_bool(out, "drained", status->drained);
     object_bool(out, "isolated", status->isolated);
     object_bool(out, "is_clone", status->is_clone);
@@ -113,7 +113,7 @@ static void describe_member(struct object out, const void *item)
     object_bool(out, "self", member->self);
     object_integer_if(out, "clock_offset_ms", member->clock_known, member->clock_offset_ms);
     object_bool(out, "clock_trusted", member->clock_trusted);
-    object_bool(out, "takes_work", member->accepts_work);
+    object_bool(out, "accepts_work", member->accepts_work);
     object_bool(out, "isolated", member->isolated);
     object_enum(out, "confined", OBJECT_WORDS(CONFINEMENTS), member->confined);
     object_text(out, "version", member->version);
@@ -182,22 +182,22 @@ static void describe_run(struct object out, const void *item)
     object_count(out, "copies", run->copies);
     object_count(out, "output_bytes", run->output_bytes);
     describe_trigger(out, true, run->trigger, run->trigger_text);
-    object_bool(out, "by_order", run->trigger == UINT16_MAX);
+    object_bool(out, "manual", run->trigger == UINT16_MAX);
     object_bool(out, "manual_retry", control_run_is_retry(run));
     object_id(out, "cause", hash_is_zero(&run->cause) ? NULL : &run->cause, sizeof run->cause);
     object_id(out, "duplicate_of", run->is_duplicate ? &run->duplicate_of : NULL, sizeof run->duplicate_of);
     object_count(out, "duplicate_count", run->duplicate_count);
     describe_usage(out, run);
-    object_text_or_null(out, "part", run->task_text);
+    object_text_or_null(out, "task", run->task_text);
     object_count_if(out, "shard", run->task_number, run->task_number - 1);
-    // Write `is_part` and `part_count` explicitly, because clients cannot derive them from the run's `parts`
+    // Write `is_task` and `task_count` explicitly, because clients cannot derive them from the run's `tasks`
     // array of tasks: event streams send tasks separately, and the `failed` filter omits some.
-    object_bool(out, "is_part", run->is_task);
-    object_count(out, "part_count", run->task_count);
-    object_count(out, "parts_ok", run->ok_count);
-    object_count(out, "parts_failed", run->failed_count);
-    object_count(out, "parts_offline", run->offline_count);
-    object_placeholder(out, "parts", "run");
+    object_bool(out, "is_task", run->is_task);
+    object_count(out, "task_count", run->task_count);
+    object_count(out, "tasks_ok", run->ok_count);
+    object_count(out, "tasks_failed", run->failed_count);
+    object_count(out, "tasks_offline", run->offline_count);
+    object_placeholder(out, "tasks", "run");
 }
 
 static void describe_log(struct object out, const void *item)
@@ -244,8 +244,8 @@ static void describe_why(struct object out, const void *item)
     describe_trigger(out, why->is_due, why->trigger, why->trigger_text);
     object_texts(out, "voters", why->voters, why->voter_count);
     object_count_if(out, "fence", why->fence > 0, why->fence);
-    object_placeholder(out, "parts", "run");
-    object_placeholder(out, "story", "story");
+    object_placeholder(out, "tasks", "run");
+    object_placeholder(out, "event_log", "event_log");
 }
 
 // ---- ownership and queues ----
@@ -255,7 +255,7 @@ static void describe_owner(struct object out, const void *item)
     const struct control_owner *owner = item;
     object_job(out, "job", owner->job);
     object_text_or_null(out, "owner", owner->owner);
-    object_texts(out, "keepers", owner->replicas, owner->replica_count);
+    object_texts(out, "replicas", owner->replicas, owner->replica_count);
     object_bool(out, "per_node", owner->is_per_node);
 }
 
@@ -279,7 +279,7 @@ static void describe_queue(struct object out, const void *item)
     object_count(out, "frozen", queue->frozen);
     object_count(out, "waiting", queue->waiting);
     object_count(out, "jobs_owned", queue->jobs_owned);
-    object_placeholder(out, "runs", "turn");
+    object_placeholder(out, "runs", "queue_entry");
     // `more` counts the runs that `runs` does not list. reply_json_nest() decrements it for each run added.
     object_count(out, "more", (uint64_t)queue->running + queue->frozen + queue->waiting);
 }
@@ -340,7 +340,7 @@ static void describe_metrics(struct object out, const void *item)
     object_text(out, "version", metrics->version);
     object_bool(out, "answered", metrics->answered);
     object_count(out, "up_ms", metrics->up_ms);
-    object_bool(out, "takes_work", metrics->accepts_work);
+    object_bool(out, "accepts_work", metrics->accepts_work);
     object_bool(out, "clock_trusted", metrics->clock_trusted);
     object_integer_if(out, "clock_offset_ms", metrics->answered, metrics->clock_offset_ms);
     object_count(out, "members_alive", metrics->members_alive);
@@ -426,14 +426,14 @@ static const struct {
     [CONTROL_REPLY_RUN] = {"run", describe_run},
     [CONTROL_REPLY_LOG] = {"log", describe_log},
     [CONTROL_REPLY_WHY] = {"why", describe_why},
-    [CONTROL_REPLY_EVENT_LOG] = {"story", describe_log_entry},
+    [CONTROL_REPLY_EVENT_LOG] = {"event_log", describe_log_entry},
     [CONTROL_REPLY_OWNER] = {"owner", describe_owner},
     [CONTROL_REPLY_QUEUE] = {"queue", describe_queue},
-    [CONTROL_REPLY_QUEUE_ENTRY] = {"turn", describe_queue_entry},
+    [CONTROL_REPLY_QUEUE_ENTRY] = {"queue_entry", describe_queue_entry},
     [CONTROL_REPLY_TALLY] = {"tally", describe_tally},
     [CONTROL_REPLY_WATCH] = {"watch", describe_watch},
-    [CONTROL_REPLY_METRICS] = {"meter", describe_metrics},
-    [CONTROL_REPLY_HEALTH] = {"standing", describe_job_health},
+    [CONTROL_REPLY_METRICS] = {"node_metrics", describe_metrics},
+    [CONTROL_REPLY_HEALTH] = {"job_health", describe_job_health},
 };
 
 const char *reply_json_name(enum control_reply_kind kind)
@@ -472,9 +472,9 @@ static const char *find_array(enum control_reply_kind parent, const struct contr
 {
     if (child->kind == CONTROL_REPLY_RUN &&
         (parent == CONTROL_REPLY_WHY || (parent == CONTROL_REPLY_RUN && child->is.run.is_task)))
-        return "parts";
+        return "tasks";
     if (child->kind == CONTROL_REPLY_EVENT_LOG && parent == CONTROL_REPLY_WHY)
-        return "story";
+        return "event_log";
     return child->kind == CONTROL_REPLY_QUEUE_ENTRY && parent == CONTROL_REPLY_QUEUE ? "runs" : NULL;
 }
 

@@ -25,8 +25,8 @@ json_t *reply_json_voters(const struct control_voters *voters);
 json_t *reply_json_entry(const struct control_queue_entry *run); // null for NULL
 
 // Adds `child` to `parent`, the object of an earlier reply, if it belongs there: the tasks of a fan-out run
-// go into `parts`, event-log entries into `story`, queue entries into `runs`. Returns false if the child is a
-// top-level object instead. `parent` may be NULL.
+// go into `tasks`, event-log entries into `event_log`, queue entries into `runs`. Returns false if the child
+// is a top-level object instead. `parent` may be NULL.
 bool reply_json_nest(json_t *parent, enum control_reply_kind parent_kind, const struct control_reply *child,
                      const char *only);
 

@@ -1,7 +1,7 @@
 // start_cause_variables.c - sets the environment variables that tell a command why it runs.
 //
 // KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, retry, event, after, boot, member, file,
-// news. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
+// alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
 // (node/calendar/text/trigger_text.h), or "order" for a manual run.
 // KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
 // more:
@@ -19,7 +19,7 @@
 //                                    path is written \n or \\, as `printf %b` reads it
 //             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove, move or write
 //             KATYDID_FILE_MORE      the number of changed files that are left for the next runs
-//     news    KATYDID_NEWS           the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
+//     alert    KATYDID_ALERT           the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
 //     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
@@ -40,7 +40,7 @@ static const char *cause_text(const struct check *check)
 {
     static const char *const texts[] = {
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
-        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "news",
+        [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "alert",
     };
     if (check_is_manual(check))
         return ledger_root_is_zero(&check->request->request.root) ? "order" : "retry";
@@ -211,10 +211,10 @@ void start_cause_describe(const struct check *check, struct environment *environ
         hex_encode(check->context->boot, 16, boot);
         environment_set(environment, "KATYDID_BOOT", boot);
     }
-    if (strcmp(run.cause, "news") == 0) {
+    if (strcmp(run.cause, "alert") == 0) {
         char cause[2 * HASH_SIZE + 1];
         hex_encode(check->start->cause_record.b, HASH_SIZE, cause);
-        environment_set(environment, "KATYDID_NEWS", cause);
+        environment_set(environment, "KATYDID_ALERT", cause);
     }
     if (check->file_change)
         add_files(environment, check);

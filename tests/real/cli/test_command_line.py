@@ -49,7 +49,7 @@ class CommandLine(fleet_case.FleetCase):
         self.assertIn("+     time_limit: 3h", shown)
         self.assertIn("0 added, 1 changed, 2 unchanged, 0 pruned", shown)
         job = self.one.ask("show", "nightly")
-        self.assertEqual((job["version"], job["life"]), (2, 1))
+        self.assertEqual((job["version"], job["incarnation"]), (2, 1))
 
     def test_export_round_trips(self):
         self.apply(FIRST)
@@ -196,7 +196,7 @@ class CommandLine(fleet_case.FleetCase):
         self.one.run("rm", "again")
         self.one.run("show", "again", status=fleet.NOT_FOUND)
         self.one.add("again", "--every", "1h", "--", "true")
-        self.assertEqual(self.one.ask("show", "again")["life"], 3)
+        self.assertEqual(self.one.ask("show", "again")["incarnation"], 3)
         self.one.run("add", "again", "--every", "1h", *fleet.USER, "--", "true", status=fleet.FAILED)
 
     def test_job_that_no_node_may_run_is_accepted_with_a_warning(self):
@@ -267,7 +267,7 @@ class CommandLine(fleet_case.FleetCase):
         self.one.run("run", "good", "--wait")
         reported = self.one.ask("why", "good")
         self.assertEqual((reported["outcome"], reported["node"]), ("ok", "one"))
-        self.assertTrue(any("started" in line["what"] for line in reported["story"]))
+        self.assertTrue(any("started" in line["what"] for line in reported["event_log"]))
         self.assertFalse(self.one.ask("why", "good", "2020-02-02T02:02")["is_due"])
         self.one.run("why", "nothing", status=fleet.NOT_FOUND)
 

@@ -279,7 +279,7 @@ class Wording(Case):
         fleet.wait_until(lambda: {job for job, *_ in report()} >= {1, 2, 3, 4, 5, 6}, 30, "each job has a finding")
         open(gate, "w", encoding="utf-8").close()
         fleet.wait_until(lambda: node.ended("queued", "ok") and node.ended(held, "ok"), 30, "the late jobs have run")
-        codes = sorted(found["text_code"] for found in node.status()["findings"] if found["matter"] == "job")
+        codes = sorted(found["text_code"] for found in node.status()["findings"] if found["topic"] == "job")
         return report(), codes
 
     def check(self, names):
@@ -431,7 +431,7 @@ class Nodes(Case):
         one.run("run", "fetch", "--wait", status=fleet.FAILED)
         def listed():
             return next(job for job in one.ask("jobs") if job["name"] == "step")
-        fleet.wait_until(lambda: (listed()["last"] or {}).get("parts_ok") == 1, 30, "the step ends on both nodes")
+        fleet.wait_until(lambda: (listed()["last"] or {}).get("tasks_ok") == 1, 30, "the step ends on both nodes")
         self.assertEqual((listed()["health"], listed()["last"]["outcome"]), ("ok", "skipped"))
         with self.subTest("graph"):
             self.assertEqual({job["name"]: job["last_outcome"] for job in one.ask("graph")["items"]}, {"fetch": "failed", "step": "skipped"})

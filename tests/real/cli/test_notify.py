@@ -252,7 +252,7 @@ class Channels(fleet_case.FleetCase):
         threading.Thread(target=relay, args=(self.node.directory,), daemon=True).start()
         away = self.node.ask("members")["items"][0]["id"] + b"N\1".hex() + "00" * 14
         self.node.directory = malicious
-        answer = self.send(self.web.url, KATYDID_NEWS=away)
+        answer = self.send(self.web.url, KATYDID_ALERT=away)
         self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is offline\n", answer.stderr)
 
     def test_invalid_destination_is_refused_in_one_line(self):

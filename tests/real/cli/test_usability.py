@@ -217,7 +217,7 @@ class Usability(fleet_case.FleetCase):
         one.add("tape", "--every", "1w", "--node", "one", "--shell", "echo first; echo no tape >&2; echo; exit 12")
         self.assertIn("2 nodes; 4 jobs; no problems", one.run("status").stdout)
         each = one.ask("run", "each", "--wait", status=fleet.FAILED)
-        self.assertEqual([(part["node"], part["outcome"]) for part in each["parts"]], [("a-second", "failed"), ("one", "ok")])
+        self.assertEqual([(part["node"], part["outcome"]) for part in each["tasks"]], [("a-second", "failed"), ("one", "ok")])
         one.run("rm", "each")
         one.run("run", "sensor", "--wait")
         for _ in range(2):

@@ -87,7 +87,7 @@ class Commands(voter_case.VoterCase):
         self.assert_refused("`katydid voters set nas pi1 laptop`", "role", "pi2", "worker")
         invite = nas.run("invite", "--replace", "pi2")
         self.assertIn("does not inherit the vote", invite.stderr)
-        self.assertIn("was a voter", self.pi2.run("join", "--anew", "-", stdin=invite.stdout).stderr)
+        self.assertIn("was a voter", self.pi2.run("join", "--new-identity", "-", stdin=invite.stdout).stderr)
         self.pi2.agent.wait()
         self.pi2.start()
         self.wait_online(self.pi2)

@@ -70,10 +70,10 @@ class Pages(fleet_case.FleetCase):
 
     def test_event_log_is_returned_oldest_first(self):
         http = http_client.by_agent(self.node)
-        entries = http.parts("/v1/story", "story")
+        entries = http.parts("/v1/event-log", "event_log")
         self.assertEqual([line["node"] for line in entries if line["kind"] == "started"], ["one"] * 2)
         limit = max(collections.Counter(line["at"] for line in entries).values())
-        pages = list(self.pages(http, "/v1/story", "since_ms", since_ms=1, until_ms=http_client.ms(entries[-1]["at"]), limit=limit))
+        pages = list(self.pages(http, "/v1/event-log", "since_ms", since_ms=1, until_ms=http_client.ms(entries[-1]["at"]), limit=limit))
         self.assertGreater(len(pages), 1)
         self.assertEqual([line for page in pages for line in page], entries)
 

@@ -49,15 +49,15 @@ class Machines(fleet_case.FleetCase):
         for node in (one, other):
             fleet.wait_until(lambda node=node: f"the clone at {copy.address}" in self.problems(node), 30,
                              f"{node.name} reports the clone's address")
-        self.assertFalse(copy.status()["takes_work"])
+        self.assertFalse(copy.status()["accepts_work"])
         self.wait_lines(mark, 3)
         runs = collections.Counter(self.lines(mark))
         self.assertEqual([run for run, count in runs.items() if count > 1], [])  # each run has a unique id
         # One command turns the clone into a separate node.
         token = one.run("invite").stdout
-        copy.run("join", "--anew", "--name", "three", "-", stdin=token)
+        copy.run("join", "--new-identity", "--name", "three", "-", stdin=token)
         # A used token must fail without destroying the new node
-        answer = copy.run("join", "--anew", "-", stdin=token, status=1)
+        answer = copy.run("join", "--new-identity", "-", stdin=token, status=1)
         self.assertIn("is unchanged", answer.stderr)
         copy.start()
         for node in (one, two, clone):
@@ -74,8 +74,8 @@ class Machines(fleet_case.FleetCase):
         copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone" in self.problems(node)), None),
                                 60, "one of the two is reported as a clone")
         invite, join = security_guide.procedures()["A disk was cloned"]
-        self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --anew"))
-        answer = copy.run("join", "-", "--anew", stdin=one.run("invite").stdout)
+        self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --new-identity"))
+        answer = copy.run("join", "-", "--new-identity", stdin=one.run("invite").stdout)
         self.assertNotIn("expel", answer.stderr)
         self.assertRegex(answer.stdout, f"as node {name}-[0-9a-f]{{4}}\n")
         copy.start()
@@ -85,17 +85,17 @@ class Machines(fleet_case.FleetCase):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         token = one.run("invite").stdout
-        two.run("join", "--anew", "--name", "two", "-", stdin=token)  # the agent is running, so the node leaves first
+        two.run("join", "--new-identity", "--name", "two", "-", stdin=token)  # the agent is running, so the node leaves first
         rows = lambda node: [(row["name"], row["state"]) for row in node.ask("members")["items"]]
         self.assertEqual(one.status()["members"]["dead"], 0)  # the node has joined but not started yet
-        self.assertIn(("two", "unheard"), rows(one))
+        self.assertIn(("two", "unconfirmed"), rows(one))
         two.agent.wait()
         two.start()
         for node in (one, two):  # the rejoined node knows its former identity only by name
             fleet.wait_until(lambda node=node: sorted(rows(node)) == [("one", "alive"), ("two", "alive")], 30, "two rows")
             self.assertEqual(node.status()["members"], {"alive": 2, "suspect": 0, "dead": 0})
         self.assertEqual(two.run("label", "two", "site=berlin").stdout.split()[-1], "site=berlin")
-        answer = two.run("join", "--anew", "-", stdin=token, status=fleet.FAILED)
+        answer = two.run("join", "--new-identity", "-", stdin=token, status=fleet.FAILED)
         self.assertIn("not in any fleet now", answer.stderr)
         self.assertIn("no node is set up in", two.run("status", status=fleet.NO_AGENT).stderr)
 

@@ -47,7 +47,7 @@ class Suspend(three_nodes.ThreeNodeCase):
         again."""
         started = [due for due, _, node, _ in self.tick.starts() if node == owner.name and due > slept_ms]
         self.assertFalse([due for due in started if due < woke_ms], "the node started a run claimed before the suspend")
-        lines = owner.ask("why", "tick", history.text_of(started[0]))["story"]
+        lines = owner.ask("why", "tick", history.text_of(started[0]))["event_log"]
         took = [line["at"] for line in lines
                 if line["node"] == owner.name and line["what_code"].startswith(("log_took_over", "log_reacquired")) and history.ms_of(line["at"]) > woke_ms]
         self.assertTrue(took, f"{owner.name} must log the takeover: {lines}")
@@ -76,7 +76,7 @@ class Suspend(three_nodes.ThreeNodeCase):
             history.check_every_due_time_once(rows, 1000)
 
     def check_event_log(self, owner, slept_ms, woke_ms):
-        lines = [line["what"] for line in owner.ask("why", "tick", self.due_before(woke_ms))["story"]]
+        lines = [line["what"] for line in owner.ask("why", "tick", self.due_before(woke_ms))["event_log"]]
         slept = [line for line in lines if "stopped or asleep" in line]
         self.assertTrue(slept, f"the node must log the suspend: {lines}")
 

@@ -83,7 +83,7 @@ class Backup(fleet_case.FleetCase):
         self.assertEqual(self.labels(self.new), {"nas": {"role": "storage"}, "pi": {"site": "shed"}})
         self.assertIn("revoked", self.new.run("resume", "held", "--operator", bob, status=fleet.FAILED).stderr)
         self.new.run("run", "tick", "--wait", status=None)
-        rows = fleet.wait_until(lambda: [row for row in self.new.ended("tick") if not row["by_order"]], 60, "the job keeps running")
+        rows = fleet.wait_until(lambda: [row for row in self.new.ended("tick") if not row["manual"]], 60, "the job keeps running")
         self.assertGreater(history.due_times(rows)[0][0], history.ms_of(back["made"]), "earlier due times get no outcome")
         self.assertEqual(self.new.runs("once") + self.new.runs("held"), [])
 

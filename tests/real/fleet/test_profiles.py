@@ -29,7 +29,7 @@ class Profiles(fleet_case.FleetCase):
 
         nas.add("free", "--every", "3000d", "--", "true")
         nas.add("pinned", "--every", "3000d", "--node", "sim", "--", "true")
-        fleet.wait_until(lambda: nas.ask("owner", "free")["keepers"] == ["nas", "vps"], 120, "the faster nodes store the job")
+        fleet.wait_until(lambda: nas.ask("owner", "free")["replicas"] == ["nas", "vps"], 120, "the faster nodes store the job")
         nas.run("run", "pinned", "--wait")
         self.assertEqual([row["node"] for row in nas.ended("pinned", "ok")], ["sim"])
 
@@ -37,7 +37,7 @@ class Profiles(fleet_case.FleetCase):
         sim.agent_options = []
         sim.start()
         self.wait_for_profiles(nas, {**profiles, "sim": "lan"})
-        fleet.wait_until(lambda: "sim" in nas.ask("owner", "free")["keepers"], 120, "the former metered node is a replica")
+        fleet.wait_until(lambda: "sim" in nas.ask("owner", "free")["replicas"], 120, "the former metered node is a replica")
 
 
 if __name__ == "__main__":

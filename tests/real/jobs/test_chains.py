@@ -246,7 +246,7 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         self.assertEqual(outcomes(node.ask("retry", "up", "--chain")), {"down": "ok", "both": "ok", "last": "ok"})
         self.assertEqual([runs(job) for job in ("down", "both", "last")], [["ok"]] * 3)
         failed = node.ask("runs", "up", "--failed")["items"][0]
-        failed = next(task["run"] for task in failed["parts"] if task["node"] == "bert")
+        failed = next(task["run"] for task in failed["tasks"] if task["node"] == "bert")
         node.run("retry", failed, "--chain")  # a second retry opens new runs, and must not report the finished ones
         self.assertEqual([runs(job) for job in ("down", "last")], [["ok", "ok"]] * 2)
 
@@ -289,13 +289,13 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         for other in self.nodes:
             fleet.wait_until(lambda: any(job["name"] == "copy" for job in other.ask("jobs")), 20, "the job has arrived")
         node.run("run", "snap", "--wait")
-        ended = lambda: [task for task in node.ask("why", "copy")["parts"] if task["outcome"]]
+        ended = lambda: [task for task in node.ask("why", "copy")["tasks"] if task["outcome"]]
         fleet.wait_until(lambda: len(ended()) == 3, 20, "all tasks have ended")
         why = node.ask("why", "copy")
         self.assertEqual({item["node"]: item["value"] for item in why["inputs"]}, {name: name for name in (good, *bad)})
-        self.assertIn("--on NODE", node.run("retry", why["parts"][0]["run"], status=fleet.FAILED).stderr)
+        self.assertIn("--on NODE", node.run("retry", why["tasks"][0]["run"], status=fleet.FAILED).stderr)
         for name in bad:
-            node.run("retry", why["parts"][0]["run"], "--on", name, "--wait")
+            node.run("retry", why["tasks"][0]["run"], "--on", name, "--wait")
         with open(seen) as tasks:
             self.assertEqual(tasks.read().split(), bad)
 

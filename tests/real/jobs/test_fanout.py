@@ -29,12 +29,12 @@ class FanOut(three_nodes.ThreeNodeCase):
         node.add("then", "--after", "cut", "--busy", "allow", "--shell", after.line)
         self.wait_equal_tables()
         end = node.ask("run", "cut", "--wait")
-        self.assertEqual([(part["shard"], part["outcome"]) for part in end["parts"]], [(n, "ok") for n in range(5)])
-        self.assertGreater(len({part["node"] for part in end["parts"]}), 1, end)
+        self.assertEqual([(part["shard"], part["outcome"]) for part in end["tasks"]], [(n, "ok") for n in range(5)])
+        self.assertGreater(len({part["node"] for part in end["tasks"]}), 1, end)
         for name in ("cut", end["run"][:8]):
             self.assertEqual(self.nodes[1].run("logs", name).stdout, "".join(f"{n} of 5\n" for n in range(5)))
         (fanout,) = self.nodes[2].ask("runs", "cut", "--limit", "1")["items"]
-        self.assertEqual((fanout["outcome"], fanout["node"], len(fanout["parts"])), ("ok", None, 5))
+        self.assertEqual((fanout["outcome"], fanout["node"], len(fanout["tasks"])), ("ok", None, 5))
         self.assertEqual(node.runs("cut", "--duplicates"), [])
         table = node.run("runs", "cut").stdout
         self.assertRegex(table, r"\n  shard 3/5 +ok +(anna|bert|cleo) ")
@@ -47,9 +47,9 @@ class FanOut(three_nodes.ThreeNodeCase):
                       "--shell", "test $KATYDID_SHARD != 1")
         end = self.node.ask("run", "odd", "--wait", status=fleet.FAILED)
         self.assertIn("1 of 3", end["reason"])
-        self.assertEqual([(part["outcome"], part["attempt"]) for part in end["parts"]], [("ok", 1), ("failed", 2), ("ok", 1)])
+        self.assertEqual([(part["outcome"], part["attempt"]) for part in end["tasks"]], [("ok", 1), ("failed", 2), ("ok", 1)])
         (fanout,) = self.node.runs(None, "--failed")
-        self.assertEqual([part["part"] for part in fanout["parts"]], ["shard 2/3"])
+        self.assertEqual([part["task"] for part in fanout["tasks"]], ["shard 2/3"])
         why = self.node.run("why", "odd").stdout
         self.assertRegex(why, r"(?s)^failed: 1 of 3 .*\nshard 1/3 +ok .*\nshard 2/3 +failed .*\nshard 3/3 +ok ")
 
@@ -58,8 +58,8 @@ class FanOut(three_nodes.ThreeNodeCase):
         self.node.add("pair", "--every", "1s", "--spread", "2", "--shell", pair.line)
         rows = fleet.wait_until(lambda: self.node.ended("pair", "ok")[1:], 30, "ran twice")
         for row in rows:
-            started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["parts"]]}
-            self.assertEqual((len(row["parts"]), len(started)), (2, 2), row)
+            started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["tasks"]]}
+            self.assertEqual((len(row["tasks"]), len(started)), (2, 2), row)
         self.assertIn("on 2 nodes", self.node.run("run", "pair", "--on", "bert", status=fleet.FAILED).stderr)
         self.node.run("rm", "pair")
 
@@ -75,7 +75,7 @@ class FanOut(three_nodes.ThreeNodeCase):
         os.mkdir(gate)
         fanout = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "the run ends")[0]
         self.assertEqual(fanout["outcome"], "ok", fanout)
-        self.assertNotIn(victim.name, [part["node"] for part in fanout["parts"]])
+        self.assertNotIn(victim.name, [part["node"] for part in fanout["tasks"]])
         output = owner.run("run", "odd", "--on", victim.name, status=fleet.FAILED).stderr
         self.assertIn("appears to be offline", output)
 

@@ -116,7 +116,7 @@ class Files(fleet_case.FleetCase):
         self.assertEqual(self.outputs("ingest", 1)[0], f"file create {missing}/a.csv")
         shutil.rmtree(missing)
         self.wait_problem("ingest", output)
-        event_log = [line["what"] for line in self.one.ask("why", "ingest")["story"]]
+        event_log = [line["what"] for line in self.one.ask("why", "ingest")["event_log"]]
         self.assertIn("the watched path is accessible again", event_log)
         os.mkdir(missing, 0o700)
         self.wait_problem("ingest", "none")

@@ -59,7 +59,7 @@ class Schedules(fleet_case.FleetCase):
         self.assertEqual(self.node.ask("jobs"), [])
         self.node.run("show", "tick", status=fleet.NOT_FOUND)
         self.assertTrue(self.node.ended("tick", "ok"))
-        self.assertEqual(self.node.add("tick", "--every", "1h", "--", "true")["life"], 3)
+        self.assertEqual(self.node.add("tick", "--every", "1h", "--", "true")["incarnation"], 3)
 
     def test_recreated_job_does_not_wait_for_run_of_deleted_job(self):
         self.node.add("tick", "--every", "1s", "--", "sleep", "60")
@@ -114,7 +114,7 @@ class ManualRuns(fleet_case.FleetCase):
         answer = self.node.ask("run", "fail", "--wait", status=fleet.FAILED)
         self.assertEqual((answer["outcome"], answer["exit_code"]), ("failed", 3))
         row = self.node.runs("fail")[0]
-        self.assertEqual((row["outcome"], row["exit_code"], row["by_order"]), ("failed", 3, True))
+        self.assertEqual((row["outcome"], row["exit_code"], row["manual"]), ("failed", 3, True))
         self.assertEqual(len(self.node.runs(None, "--failed")), 1)
 
     def test_failure_is_retried_the_configured_number_of_times(self):
@@ -184,7 +184,7 @@ class ManualRuns(fleet_case.FleetCase):
             self.assertEqual(self.node.run("logs", row["run"], "--raw").stdout.splitlines()[0],
                              f"{words[trigger]}, {trigger}")
         self.assertEqual(len({row["trigger"]["index"] for row in named().values()}), 3)
-        manual = [row for row in self.node.ended("several", "ok") if row["by_order"]]
+        manual = [row for row in self.node.ended("several", "ok") if row["manual"]]
         self.assertEqual(manual[0]["trigger"], None)
         self.assertEqual(self.node.run("logs", manual[0]["run"], "--raw").stdout, "order, order\n")
         self.assertIn("TRIGGER", self.node.run("runs", "several").stdout)
@@ -235,7 +235,7 @@ class ManualRuns(fleet_case.FleetCase):
         row = fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "the job runs")[-1]
         answer = self.node.ask("why", "tick", row["due"])
         self.assertEqual((answer["is_due"], answer["outcome"], answer["node"]), (True, "ok", "one"))
-        self.assertTrue(answer["story"])
+        self.assertTrue(answer["event_log"])
         between = history.text_of(history.ms_of(row["due"]) + 500)
         answer = self.node.ask("why", "tick", between)
         self.assertFalse(answer["is_due"])

@@ -18,7 +18,7 @@ class Rolling(three_nodes.ThreeNodeCase):
 
     def check_order_and_wait(self):
         self.node.add("roll", *LATER, "--rolling", "2", "--canary", "1", "--rolling-wait", "500ms", "--", "true")
-        canary, *batch = self.node.ask("run", "roll", "--wait")["parts"]
+        canary, *batch = self.node.ask("run", "roll", "--wait")["tasks"]
         self.assertEqual(sorted(part["node"] for part in (canary, *batch)), list(three_nodes.NAMES))
         for part in batch:
             self.assertGreaterEqual(history.ms_of(part["started"]) - history.ms_of(canary["ended"]), 500)
@@ -33,11 +33,11 @@ class Rolling(three_nodes.ThreeNodeCase):
                       f"{mark.line}; test -e {mended} || test $(wc -l < {mark.path}) = 1")
         end = self.node.ask("run", "stops", "--wait", status=fleet.FAILED)
         self.assertIn("katydid resume stops", end["reason"])
-        self.assertEqual([part["outcome"] for part in end["parts"]], ["ok", "failed"])
+        self.assertEqual([part["outcome"] for part in end["tasks"]], ["ok", "failed"])
         os.mkdir(mended)
         self.assertEqual(len(mark.starts()), 2)
         self.nodes[1].run("resume", "stops")
-        self.assertEqual([part["attempt"] for part in self.fanout(self.node, "stops", "ok")["parts"]], [1, 2, 1])
+        self.assertEqual([part["attempt"] for part in self.fanout(self.node, "stops", "ok")["tasks"]], [1, 2, 1])
         first, second, again, third = [node for _, _, node, _ in mark.starts()]
         self.assertEqual((second, sorted((first, second, third))), (again, list(three_nodes.NAMES)))
 

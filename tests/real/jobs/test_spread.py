@@ -72,7 +72,7 @@ class Outcome(three_nodes.ThreeNodeCase):
         anna.add("pack", "--after", "check", "--spread", "all", "--", "true")
         self.assertIn("failed: 1 of 3 nodes failed", anna.run("run", "check", "--wait", "--", "bert", status=fleet.FAILED).stdout)
         why = anna.ask("why", "check")
-        self.assertEqual((why["outcome"], {task["node"]: task["outcome"] for task in why["parts"]}),
+        self.assertEqual((why["outcome"], {task["node"]: task["outcome"] for task in why["tasks"]}),
                          ("failed", {"anna": "ok", "bert": "failed", "cleo": "ok"}))
         self.assertEqual(anna.run("logs", "check").stdout, "on bert\n")
         self.assertEqual(anna.run("logs", "check", "--node", "cleo").stdout, "on cleo\n")
@@ -80,10 +80,10 @@ class Outcome(three_nodes.ThreeNodeCase):
 
         anna.run("run", "check", "--wait", "--", "nobody")
         self.assertEqual(anna.run("logs", "check", "--failed").stdout, "on bert\n")
-        self.assertEqual([[task["outcome"] for task in row["parts"]] for row in anna.runs("check", "--node", "bert")],
+        self.assertEqual([[task["outcome"] for task in row["tasks"]] for row in anna.runs("check", "--node", "bert")],
                          [["ok"], ["failed"]])
         fleet.wait_until(lambda: anna.ended("merge", "ok"), 20, "the job on one node follows the whole run")
-        fleet.wait_until(lambda: [row["parts_ok"] for row in anna.runs("pack")] == [3, 2], 20, "each node follows its own task")
+        fleet.wait_until(lambda: [row["tasks_ok"] for row in anna.runs("pack")] == [3, 2], 20, "each node follows its own task")
         self.assertEqual(len(anna.runs("merge")), 1)
 
         cleo.stop()

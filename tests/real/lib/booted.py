@@ -147,7 +147,7 @@ class Booted:
         self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]|supervise-daemo[n]'"), "no supervisor remains that could restart the agent")
         pi.reboot()
         self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]'"))
-        pi.type("katydid join - --anew --service", stdin=nas.shell("katydid invite").stdout)
+        pi.type("katydid join - --new-identity --service", stdin=nas.shell("katydid invite").stdout)
         nas.wait("katydid members | grep 'pi.*alive'")
 
         nas.type("katydid service remove")

@@ -175,7 +175,7 @@ def history_errors(evidence, view):
                 yield f"{name} due {history.text_of(round(due * 1000))} has no outcome"
             elif (name, due, "-", None) in started and outcomes & {"missed", "skipped", "denied", "blocked"}:
                 yield f"{describe(started[name, due, '-', None][0])} ran, but is recorded as {outcomes.pop()}"
-        for row in (task for row in rows for task in (row, *row["parts"])):
+        for row in (task for row in rows for task in (row, *row["tasks"])):
             is_judged = row["outcome"] == "ok" and row["node"] and row.get("count", 1) == 1
             if is_judged and executions.get(row["run"], {}).get("outcome") != "ok":
                 yield f"{name} due {row['due']} is recorded as ok, but run {row['run'][:8]} did not succeed"

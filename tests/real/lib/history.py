@@ -26,7 +26,7 @@ def due_times(rows):
 
 def of_nodes(rows):
     """Returns the rows of a job on every node with each run replaced by the tasks that its nodes have recorded."""
-    return [task for row in rows for task in row["parts"] or [row] if task["reason_code"] != "task_not_started" and
+    return [task for row in rows for task in row["tasks"] or [row] if task["reason_code"] != "task_not_started" and
             (task["run"] or task["reason_code"] != "task_node_offline")]
 
 
@@ -40,7 +40,7 @@ def outcomes(rows):
 
 def check_every_due_time_once(rows, period_ms):
     """Asserts that each due time from the first to the last has exactly one row. Returns the number of due times."""
-    scheduled = [(due, row) for due, row in due_times(rows) if not row["by_order"]]
+    scheduled = [(due, row) for due, row in due_times(rows) if not row["manual"]]
     assert scheduled, "no due time at all"
     dues = [due for due, _ in scheduled]
     duplicates = {due for due, following in zip(dues, dues[1:]) if due == following}
@@ -52,7 +52,7 @@ def check_every_due_time_once(rows, period_ms):
 
 
 def check_never_early(rows):
-    early = [row for row in rows if row["started"] and not row["by_order"] and ms_of(row["started"]) < ms_of(row["due"])]
+    early = [row for row in rows if row["started"] and not row["manual"] and ms_of(row["started"]) < ms_of(row["due"])]
     assert not early, f"started before it was due: {early[:3]}"
 
 

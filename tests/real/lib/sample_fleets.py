@@ -39,7 +39,7 @@ class Home:
         return {row["name"]: row["state"] for row in node.ask("members")["items"]}
 
     def sees_all_at_work(self, node):
-        return [row["state"] == "alive" and row["takes_work"] and row["clock_trusted"] for row in node.ask("members")["items"]] == [True] * 3
+        return [row["state"] == "alive" and row["accepts_work"] and row["clock_trusted"] for row in node.ask("members")["items"]] == [True] * 3
 
     def make_healthy(self):
         self.pi, self.shed = (self.fleet.join(name, self.nas, "--label", "role=sensor", start=False) for name in ("pi", "shed"))
@@ -74,7 +74,7 @@ class Home:
         with open(self.fleet.path("offline"), "w", encoding="utf-8"):
             nas.run("run", "upload", "--wait", status=fleet.FAILED)
         nas.run("notify", "add", "phone", f"http://{nas.address}:9/home", "--node", "nas", status=fleet.FAILED)
-        fleet.wait_until(lambda: any(found["matter"] == "clone" for found in nas.status()["findings"]), 60, "the clone is detected")
+        fleet.wait_until(lambda: any(found["topic"] == "clone" for found in nas.status()["findings"]), 60, "the clone is detected")
 
     def dues(self, node):
         rows = (node.ask("runs", "check-door", status=None) or {}).get("items", [])

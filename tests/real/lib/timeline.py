@@ -44,14 +44,14 @@ def check_run(tab, home):
     home.nas.run("run", "talk")
     tab.page("click", CANVAS, {"position": point_at(tab, "busy", "talk .? ?running on nas")})
     tab.wait(".log", r"\Aone red \ufffd\Z")
-    tab.wait(".story tr", "nas manual run requested by")
+    tab.wait(".event-log tr", "nas manual run requested by")
     with open(gates[0], "w", encoding="utf-8"):
         tab.wait(".outcome", "running")
     tab.wait(".log .stdout", r"\Aone red \ufffd ä done\Z")
     tab.wait(".log .stderr", r"\Aoh\Z")
     with open(gates[1], "w", encoding="utf-8"):
         pass
-    tab.wait(".story tr", "nas failed: exit 3")
+    tab.wait(".event-log tr", "nas failed: exit 3")
     tab.wait("[aria-label=Log]", r"Only the end is shown.* 59999 60000\Z")
     assert len(tab.text(".log")) <= 200_000
     tab.page("goBack")

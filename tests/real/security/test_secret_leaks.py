@@ -106,7 +106,7 @@ class SecretLeaks(fleet_case.FleetCase):
         self.check(f"status and secret list on {node}", outputs("status") + outputs("secret", "list"), self.name)
 
     def check_api(self, node, api, jobs):
-        paths = ("status", "members", "jobs", "queue", "runs", "story", "metrics", "authority")
+        paths = ("status", "members", "jobs", "queue", "runs", "event-log", "metrics", "authority")
         pieces = [api.fetch(f"/v1/{path}").body for path in paths]
         pieces += [api.fetch(f"/v1/{path}", job=job).body for path in ("job", "why", "logs", "logs/text") for job in jobs]
         self.check(f"HTTP API of {node}", pieces, self.name, self.printed)

@@ -50,7 +50,7 @@ class Api(fleet_case.FleetCase):
             self.assertEqual((status["problems"], status["id"]), tuple(map(self.node.status().get, ("problems", "id"))))
             member, = http.parts("/v1/members", "member")
             self.assertEqual((member["state"], member["labels"]), ("alive", {"role": "storage"}))
-            self.assertIn("started run", str(http.parts("/v1/why", "why", job="lab/talk")[0]["story"]))
+            self.assertIn("started run", str(http.parts("/v1/why", "why", job="lab/talk")[0]["event_log"]))
             self.assertIn("did you mean lab/talk", http.ask("/v1/job", job="lab/tlak", status=404)["end"]["text"])
             self.assertIn("no job", http.ask("/v1/logs/text", job="none", status=404)["end"]["text"])
         self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)

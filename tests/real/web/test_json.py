@@ -11,30 +11,30 @@ import fleet_case
 PUBLISHED = {
     "status": {str: "node id fleet fleet_name version time confined storage authority_head table_digest",
                int: "jobs paused owned running queued stored_bytes generation up_ms authority_number records repair_bytes rejected",
-               bool: "takes_work drained isolated clock_trusted", list: "listen problems", dict: "members"},
+               bool: "accepts_work drained isolated clock_trusted", list: "listen problems", dict: "members"},
     "member counts": {int: "alive suspect dead"},
     "member": {str: "id name state address? path via? confined version", int: "clock_offset_ms? generation silent_ms",
-               bool: "self clock_trusted takes_work isolated", dict: "labels capacity"},
-    "job": {str: "name namespace zone node? prefer? spread owner? next? problem?", int: "life version", bool: "paused running",
+               bool: "self clock_trusted accepts_work isolated", dict: "labels capacity"},
+    "job": {str: "name namespace zone node? prefer? spread owner? next? problem?", int: "incarnation version", bool: "paused running",
             list: "triggers not_node", dict: "where rolling? last?"},
     "jobs": {list: "queue"},
-    "show": {list: "keepers pauses conflicts", dict: "definition"},
+    "show": {list: "replicas pauses conflicts", dict: "definition"},
     "last": {str: "due outcome?"},
     "rolling": {int: "canary batch? batch_percent? wait_ms max_failures_percent"},
-    "run": {str: "run? job due last_due! owner? node? outcome? reason? claimed? started? ended? duplicate_of? part? "
+    "run": {str: "run? job due last_due! owner? node? outcome? reason? claimed? started? ended? duplicate_of? task? "
                  "predicted_start? predicted_end?",
             int: "count! step_ms! jitter_ms attempt exit_code? signal? copies output_bytes shard? took_ms? waited_ms frozen_ms "
                  "cpu_ms memory_bytes written_bytes start_error_ms? end_error_ms?",
-            bool: "by_order retrying manual_retry", list: "parts!", dict: "trigger? queue?"},
+            bool: "manual retrying manual_retry", list: "tasks!", dict: "trigger? queue?"},
     "trigger": {int: "index", str: "text?"},
-    "task": {str: "part run? node? outcome? reason? started? ended?", int: "shard? attempt exit_code?"},
+    "task": {str: "task run? node? outcome? reason? started? ended?", int: "shard? attempt exit_code?"},
     "why": {str: "job due zone note? before? after? outcome? reason? owner? node? run?", bool: "is_due complete retrying manual_retry",
-            list: "parts story unreachable", dict: "upstream? trigger? queue?"},
-    "story": {str: "at node what"},
+            list: "tasks event_log unreachable", dict: "upstream? trigger? queue?"},
+    "event_log": {str: "at node what"},
     "queue": {str: "node discipline", int: "running frozen waiting more", bool: "is_own", list: "runs", dict: "capacity used"},
-    "turn": {str: "run job node state due? length_from start? end? behind? group?", bool: "is_guess",
+    "queue_entry": {str: "run job node state due? length_from start? end? behind? group?", bool: "is_guess",
              int: "priority waited_ms ran_ms frozen_ms length_ms? spread_ms? behind_priority?"},
-    "owner": {str: "job owner?", list: "keepers"},
+    "owner": {str: "job owner?", list: "replicas"},
     "log": {str: "run stream at data", int: "offset"},
 }
 
@@ -115,7 +115,7 @@ class OneSchema(fleet_case.FleetCase):
             begun_ms = int(time.time() * 1000)
             before, printed, after = self.http.parts(path, kind, **parameters), print_objects(), self.http.parts(path, kind, **parameters)
             for why in before + printed + after if kind == "why" else ():  # each request generates an entry about the replicas
-                why["story"] = [entry for entry in why["story"] if http_client.ms(entry["at"]) < begun_ms - CLOCK_SLACK_MS]
+                why["event_log"] = [entry for entry in why["event_log"] if http_client.ms(entry["at"]) < begun_ms - CLOCK_SLACK_MS]
             return stable(before) == stable(after) and (printed, before)
         printed, answered = fleet.wait_until(sample, 20, f"{path} does not change during the command")
         order = (lambda item: item["node"]) if kind == "queue" else (lambda item: 0)  # nodes answer in any order
@@ -156,7 +156,7 @@ class OneSchema(fleet_case.FleetCase):
 
     def check_runs(self):
         runs = self.compare(lambda: self.cli("runs", "--limit", "100")["items"], "/v1/runs", "run", ["queue"], limit=100)
-        tasks = [task for run in runs for task in run["parts"]]
+        tasks = [task for run in runs for task in run["tasks"]]
         self.assert_published("run", *runs, *tasks)
         self.assert_published("trigger", *(run["trigger"] for run in runs if run["job"] == "busy"))
         self.assertEqual({run["outcome"] for run in runs}, {"ok", "failed", "skipped", None})
@@ -170,7 +170,7 @@ class OneSchema(fleet_case.FleetCase):
     def check_queues(self):
         queues = self.compare(lambda: self.cli("queue")["items"], "/v1/queue", "queue")
         self.assert_published("queue", *queues)
-        self.assert_published("turn", *(turn for queue in queues for turn in queue["runs"]))
+        self.assert_published("queue_entry", *(turn for queue in queues for turn in queue["runs"]))
         limited, = self.compare(lambda: self.cli("queue", "--node", "one", "--limit", "1")["items"], "/v1/queue", "queue",
                                 names="one", limit=1)
         self.assertEqual((len(limited["runs"]), limited["more"], limited["capacity"]["cpu"]), (1, 1, 1.5))
@@ -180,8 +180,8 @@ class OneSchema(fleet_case.FleetCase):
         whys = {job: self.compare(lambda: [self.cli("why", job)], "/v1/why", "why", cli_only, job=job)[0]
                 for job in ("good", "bad", "busy", "second", "shards")}
         self.assert_published("why", *whys.values())
-        self.assert_published("story", *whys["bad"]["story"])
-        self.assert_published("task", *whys["shards"]["parts"])
+        self.assert_published("event_log", *whys["bad"]["event_log"])
+        self.assert_published("task", *whys["shards"]["tasks"])
 
     def test_the_command_line_and_the_api_return_the_same_objects(self):
         for check in (self.check_nodes, self.check_jobs, self.check_runs, self.check_queues, self.check_why):

@@ -104,7 +104,7 @@ class Metrics(fleet_case.FleetCase):
         first = http_client.by_agent(one)
         second = http_client.by_agent(self.fleet.join("two", one, start=False))
         three = self.fleet.join("three", one)
-        fleet.wait_until(lambda: [meter["answered"] for meter in second.parts("/v1/metrics", "meter")] == [True] * 3, 60, "all nodes report metrics")
+        fleet.wait_until(lambda: [meter["answered"] for meter in second.parts("/v1/metrics", "node_metrics")] == [True] * 3, 60, "all nodes report metrics")
         one.add("nightly", "--every", "30d", "--node", "three", "--", "true")
         one.add("lab/broken", "--every", "30d", "--node", "one", "--", "false")
         one.run("run", "nightly", "--wait")
@@ -140,7 +140,7 @@ class Metrics(fleet_case.FleetCase):
         self.assertIn(b"\n# TYPE katydid_takeovers counter\n", answer.body)
         answer = first.ask("/v1/metrics", without_jobs=True)
         self.assertEqual((len(answer["replies"]), answer["end"]["unreachable"]), (3, ["three"]))
-        own, = first.parts("/v1/metrics", "meter", local=True)
+        own, = first.parts("/v1/metrics", "node_metrics", local=True)
         self.assertTrue(own["node"] == "one" and 0 < own["storage_bytes"] < own["storage_max_bytes"], own)
         self.assertEqual(first.fetch("/metrics", headers={"Authorization": None}).status, 401)
 

@@ -160,7 +160,7 @@ class OneFleet(Page):
         tab.go("#/timeline?span_ms=60000&job=again")
         tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*retry")})
         tab.wait("main", "running .*, retry .*Log .* second")
-        tab.page("click", ".story a[href*='run=']")
+        tab.page("click", ".event-log a[href*='run=']")
         tab.wait("main", "retrying . exit 1 A retry is running on pi")
         tab.go("#/jobs?search=again")
         tab.wait("tr", "^again .*running")
@@ -191,7 +191,7 @@ class OneFleet(Page):
         nas.run("rm", "state-ok")
         listed = next(job for job in nas.ask("jobs") if job["name"] == "state-all")
         for job in (listed, nas.ask("show", "state-all")):
-            self.assertEqual([job["health"], *(job["last"][key] for key in ("outcome", "part_count", "parts_ok", "parts_failed"))],
+            self.assertEqual([job["health"], *(job["last"][key] for key in ("outcome", "task_count", "tasks_ok", "tasks_failed"))],
                              ["failed", "failed", 3, 2, 1])
         for path, parameters in (("/v1/jobs", {}), ("/v1/jobs", {"search": "state-", "limit": 1}), ("/v1/job", {"job": "state-all"})):
             served = [job["last"] for job in self.http.parts(path, "job", **parameters) if job["name"] == "state-all"]

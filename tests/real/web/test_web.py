@@ -43,9 +43,9 @@ class LiveEvents(fleet_case.FleetCase):
             self.assertEqual({queue["node"]: queue["jobs_owned"] for queue in http.parts("/v1/queue", "queue")}, {"one": 0, "two": 1})
             self.assertEqual(http.parts("/v1/owner", "tally", names="two")[0]["orphan_count"], 1)
             finding, = http.parts("/v1/status", "status")[0]["findings"]
-            self.assertEqual((finding["matter"], finding["subject"]), ("job", "tick"))
+            self.assertEqual((finding["topic"], finding["subject"]), ("job", "tick"))
             two.run("drain")
-            next(data for name, data in events if name == "member" and data["name"] == "two" and not data["takes_work"])
+            next(data for name, data in events if name == "member" and data["name"] == "two" and not data["accepts_work"])
 
 
 class Signing(fleet_case.FleetCase):

@@ -42,7 +42,8 @@ static struct sim_node *find_clone(struct random_run *world)
     return NULL;
 }
 
-// Simulates `invite` on a member and `join --anew` on the clone, which leaves and then joins as a new node.
+// Simulates `invite` on a member and `join --new-identity` on the clone, which leaves and then joins as a new
+// node.
 static void rejoin(struct random_run *world, struct sim_node *copy)
 {
     struct sim *sim = world->sim;

@@ -12,7 +12,7 @@ struct sim_node;
 
 // Gives a powered-off machine the key, disk and journal of another. It keeps its own address.
 void sim_clone_make(struct sim_node *copy, struct sim_node *of);
-// Simulates `join --anew`: erases the machine and restarts it as node `number` (sim_fleet_record_of).
+// Simulates `join --new-identity`: erases the machine and restarts it as node `number` (sim_fleet_record_of).
 void sim_clone_rejoin(struct sim_node *node, size_t number);
 
 // Checks after every step that a passive clone stays passive across restarts.

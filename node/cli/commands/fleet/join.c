@@ -368,16 +368,16 @@ static int join_fleet(const struct command_line *line)
     RETURN_IF_ERROR(override_addresses(line, &joining.token));
     RETURN_IF_ERROR(service_prepare(line));
     AUTO_FREE char *path = location_dir(line), *former = NULL;
-    if (command_line_has(line, "anew") && !joining.is_chosen)
+    if (command_line_has(line, "new-identity") && !joining.is_chosen)
         rename_clone(line, path, joining.name);
-    if (command_line_has(line, "anew"))
+    if (command_line_has(line, "new-identity"))
         RETURN_IF_ERROR(leave_clear_dir(line, path, &former));
     int status =
         agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(line, &joining);
     agent_dir_close(&joining.dir);
     if (former)
         leave_finish(path, former, status == COMMAND_DONE);
-    else if (status != COMMAND_DONE && command_line_has(line, "anew"))
+    else if (status != COMMAND_DONE && command_line_has(line, "new-identity"))
         print_notice("this machine is not in any fleet now; fix the problem and run `katydid join` again");
     return status;
 }

@@ -1,5 +1,5 @@
-// leave.h - removes the node in a data directory. Used by `leave`, and by `join --anew` before it creates a
-// new node.
+// leave.h - removes the node in a data directory. Used by `leave`, and by `join --new-identity` before it
+// creates a new node.
 #ifndef NODE_CLI_COMMANDS_FLEET_LEAVE_H
 #define NODE_CLI_COMMANDS_FLEET_LEAVE_H
 

@@ -73,7 +73,7 @@ static int check_versions(const struct restart *restart)
     if (offered(restart, HOT_UPGRADE_STORE) != (int)schema_version())
         return print_failure(
             "the agent (%s) uses a database format that this program (%s) cannot read; " UNCHANGED
-            ": keep using %s, or run `join --anew` with this version",
+            ": keep using %s, or run `join --new-identity` with this version",
             build, KATYDID_VERSION, build);
     if (choose_format(restart) < MAX_OF(offered(restart, HOT_UPGRADE_OLDEST), (int)UPGRADE_STATE_FORMAT_MIN))
         return print_failure(

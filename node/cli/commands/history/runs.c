@@ -226,7 +226,7 @@ static void print_document(const struct list *list, const struct control_reply *
         json_object_set_new(object, "queue", reply_json_entry(find_entry(list, row)));
         json_array_append_new(row->is_task ? tasks : items, object);
         if (!row->is_task)
-            tasks = json_object_get(object, "parts");
+            tasks = json_object_get(object, "tasks");
     }
     json_t *document = json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
                                  document_texts(end->unreachable, end->unreachable_count));

@@ -66,7 +66,7 @@ static void add_node(const struct top_frame_member *member, const struct queues_
                                          [CONTROL_SUSPECT] = "suspect",
                                          [CONTROL_DEAD] = "dead",
                                          [CONTROL_LEFT] = "left",
-                                         [CONTROL_UNCONFIRMED] = "unheard"};
+                                         [CONTROL_UNCONFIRMED] = "unconfirmed"};
     CLEANUP(buffer_deinit) struct buffer used = {0};
     grid_add_format(grid, "%s%s", member->name, member->is_self ? " *" : "");
     if (!node) {

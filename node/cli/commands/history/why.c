@@ -359,8 +359,8 @@ static json_t *build_document(struct inquiry *inquiry, const struct control_repl
     json_object_set_new(object, "waiting_for", awaited_document(&inquiry->join));
     json_object_set(object, "job_health", inquiry->health ? inquiry->health : json_null());
     json_object_set_new(object, "queue", reply_json_entry(inquiry->entry));
-    json_object_set_new(object, "parts", task_rows_document(&inquiry->tasks));
-    json_object_set_new(object, "story", json_incref(inquiry->events));
+    json_object_set_new(object, "tasks", task_rows_document(&inquiry->tasks));
+    json_object_set_new(object, "event_log", json_incref(inquiry->events));
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
     return object;

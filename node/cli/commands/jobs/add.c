@@ -132,7 +132,7 @@ static int put_job(const struct command_line *line, struct session *session, str
     struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "life",
+        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "incarnation",
                                  document_number(job->definition.incarnation), "record",
                                  document_hex(&id, sizeof id), "next", next_document(preview)));
     else

@@ -379,7 +379,7 @@ static int deliver(const struct destination *destination, const struct alert_mes
 
 static int send_alert(const struct command_line *line)
 {
-    const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_NEWS");
+    const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_ALERT");
     struct destination destination;
     CLEANUP(client_close) struct client client = {0};
     CLEANUP(alert_message_deinit) struct alert_message message = {0};

@@ -300,7 +300,7 @@ static json_t *result_document(const struct control_run *row, const struct task_
     json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
                                 "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
     if (tasks->count)
-        json_object_set_new(object, "parts", task_rows_document(tasks));
+        json_object_set_new(object, "tasks", task_rows_document(tasks));
     return object;
 }
 

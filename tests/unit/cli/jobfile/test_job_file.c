@@ -615,7 +615,7 @@ static void nested_keys_are_printed_in_their_shortest_form(void **state)
     parts_of(SPREAD("catch_up: last:2h"), "    catch_up: {run: last, within: 2h}\n");
     parts_of(SPREAD("keep: {for: 30d, runs: 100}"), "    keep: {for: 30d, runs: 100}\n");
     parts_of(SPREAD("retry: {times: 0, delay: 1s}"), "    retry: {times: 0, delay: 1s}\n");
-    parts_of(SPREAD("news: jobs"), "    news: {on: [jobs], after: 10m}\n");
+    parts_of(SPREAD("alert: jobs"), "    alert: {on: [jobs], after: 10m}\n");
 }
 
 int main(void)

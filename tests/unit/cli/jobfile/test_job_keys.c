@@ -26,7 +26,7 @@ static void documented_defaults_match_the_constants(void **state)
     struct job_file_error error;
     struct buffer text = {0};
     const struct job_key *keep = job_keys_find("keep");
-    buffer_add_format(&text, "katydid: 1\njobs:\n  a: {news: jobs, run: [x], keep: {for: %s, runs: %s}",
+    buffer_add_format(&text, "katydid: 1\njobs:\n  a: {alert: jobs, run: [x], keep: {for: %s, runs: %s}",
                       keep[1].option.default_text, keep[2].option.default_text);
     static const char *const KEYS[] = {"time_limit", "grace", "output_limit", "priority", "wait_limit"};
     for (size_t i = 0; i < COUNT_OF(KEYS); i++)

@@ -181,7 +181,7 @@ static void tasks_follow_their_run_and_ignore_the_limit(void **state)
     assert_int_equal(got->replies[0].is.run.task_count, 2);
     assert_string_equal(got->replies[0].is.run.node, "");
     assert_true(got->replies[2].is.run.is_task);
-    assert_string_equal(got->replies[2].is.run.task_text, "part 2/2");
+    assert_string_equal(got->replies[2].is.run.task_text, "task 2/2");
     query_runs((struct control_request){.failed = true});
     give_shards(1, LEDGER_FAILED);
     give_shards(2, LEDGER_OK);

@@ -213,10 +213,10 @@ static void expelled_or_cloned_node_reports_only_that(void **state)
     jobs_set_problem(job_called("backup"), "trigger 1: no such day");
     core->self.storage = EVENT_STORAGE_FULL;
     core->self.is_expelled = true;
-    assert_one_problem("expelled", "`katydid join --anew -`");
+    assert_one_problem("expelled", "`katydid join --new-identity -`");
     core->self.is_expelled = false;
     core->fleet.clone.is_passive = true;
-    assert_one_problem("clone of node node-100", "`katydid join --anew -`");
+    assert_one_problem("clone of node node-100", "`katydid join --new-identity -`");
 }
 
 static void problems_advertised_by_peers_are_reported(void **state)
