@@ -24,4 +24,7 @@ struct command_group {
 
 extern const struct command_group command_fleet, command_jobs, command_history, command_program;
 
+#define COMMAND_PATTERNS                                                                                     \
+    "JOB may be a pattern with * and ?, such as 'backup-*', 'lab/*' or '*/*'; quote it for the shell."
+
 #endif

@@ -37,6 +37,8 @@ static const struct command_option LOGS[] = {
     {"follow", NULL, .help = "keep printing output until the run ends"},
     {"node", "NAME", .help = "print the last run, or its task, on this node"},
     {"failed", NULL, .help = "print the last run that did not succeed, and only its tasks that did not"},
+    {"grep", "PATTERN",
+     .help = "print only the lines that match, as `grep -E` does; exit with 1 if none does"},
     {"raw", NULL, .help = "print the bytes unchanged, including terminal control sequences"},
 };
 
@@ -83,7 +85,7 @@ static const struct command_option WEB[] = {
 
 static const struct command COMMANDS[] = {
     COMMAND("runs", commands_runs, "[JOB]", 0, 1, "show run history, one row per due time",
-            .example = "runs backup --failed --since 7d", COMMAND_OPTIONS(RUNS)),
+            .example = "runs backup --failed --since 7d", COMMAND_OPTIONS(RUNS), .details = COMMAND_PATTERNS),
     COMMAND("queue", commands_queue, "", 0, 0, "show running and queued runs, with predicted times",
             .example = "queue --node nas", COMMAND_OPTIONS(QUEUE)),
     COMMAND("top", commands_top, "", 0, 0, "show a live view of nodes, queues and runs; q quits",

@@ -5,6 +5,7 @@
 
 #include "node/cli/nearest.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "proto/base/base.h"
 
 enum {
@@ -161,7 +162,7 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
                        struct command_line *ret_line)
 {
     struct words words = {.items = (const char *const *)argv, .count = (size_t)argc, .at = 1};
-    *ret_line = (struct command_line){.table = table};
+    *ret_line = (struct command_line){.table = table, .typed_ms = clock_wall_ms()};
     if (argc == 2 && strcmp(argv[1], "--version") == 0) { // --version is an alias of the `version` command
         ret_line->command = command_find(table, "version");
         return 0;

@@ -24,7 +24,8 @@ struct command_line {
     const char *const *rest; // the words after `--`
     size_t rest_count;
     bool has_rest;
-    bool wants_help; // true if --help or -h was given
+    int64_t typed_ms; // wall time at which the line was parsed
+    bool wants_help;  // true if --help or -h was given
 };
 
 // Parses argv. Returns 0, or prints a one-line error and returns COMMAND_USAGE. Call command_line_deinit() in

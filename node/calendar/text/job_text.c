@@ -76,6 +76,8 @@ void job_text_when(const struct definition *definition, const struct job_text_vi
         buffer_add_text(out, i ? "; " : "");
         add_trigger(&definition->triggers[i], reader, out);
     }
+    if (!definition->trigger_count)
+        buffer_add_text(out, "manual");
     if (zone)
         buffer_add_format(out, " (%s)", slash ? slash + 1 : zone);
     buffer_add_u8(out, 0);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crdt/hlc_stamp.h"
 #include "node/calendar/instant.h"
 #include "node/calendar/trigger_error.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -251,11 +252,32 @@ int add_options_print_error(const struct job_file_error *error)
     return print_usage("%s", text);
 }
 
-int add_options_check_future(const struct preview *preview, const struct definition *definition,
-                             const char *verb)
+void add_options_keep_due(const struct command_line *line, struct definition *definition, struct arena *arena)
+{
+    if (!command_line_has(line, "at"))
+        return;
+    struct definition_trigger *triggers = arena_alloc(arena, definition->trigger_count, sizeof *triggers);
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        triggers[i] = definition->triggers[i];
+        if (triggers[i].kind != DEFINITION_AT)
+            continue;
+        int64_t *instants_ms = arena_alloc(arena, triggers[i].instant_count, sizeof *instants_ms);
+        int64_t after_ms = stamp_wall_ms(definition->since);
+        for (size_t k = 0; k < triggers[i].instant_count; k++) {
+            instants_ms[k] = triggers[i].instants_ms[k];
+            if (instants_ms[k] >= line->typed_ms)
+                instants_ms[k] = after_ms = MAX_OF(instants_ms[k], after_ms + 1);
+        }
+        triggers[i].instants_ms = instants_ms;
+    }
+    definition->triggers = triggers;
+}
+
+int add_options_check_future(const struct command_line *line, const struct preview *preview,
+                             const struct definition *definition, const char *verb)
 {
     char buffer[PREVIEW_WHY_SIZE], text[ADD_OPTIONS_TEXT_SIZE];
-    const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
+    const char *why = preview_why_never(preview, definition, line->typed_ms - 1, buffer);
     if (!why)
         return COMMAND_DONE;
     add_options_reword(why, text);

@@ -39,7 +39,11 @@ enum {
 // Copies `text`, replacing job-file keys with option names: "`not_before`" becomes "`--not-before`".
 void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_SIZE]);
 // Prints an error and fails if the job would never be due. `verb` completes "nothing was ...".
-int add_options_check_future(const struct preview *preview, const struct definition *definition,
-                             const char *verb);
+int add_options_check_future(const struct command_line *line, const struct preview *preview,
+                             const struct definition *definition, const char *verb);
+// Postpones each --at time that has passed since the command was typed, such as `now`, to the start of the
+// schedule, because earlier times are never due. Call once the definition has its version.
+void add_options_keep_due(const struct command_line *line, struct definition *definition,
+                          struct arena *arena);
 
 #endif

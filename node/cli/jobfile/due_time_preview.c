@@ -144,8 +144,8 @@ const char *preview_why_never(const struct preview *preview, const struct defini
     int64_t due_ms, until_ms;
     if (definition->not_after_ms && definition->not_after_ms <= now_ms)
         return "the `not_after` time has passed";
-    // The job also has triggers without a schedule, such as events, so it may still run
-    if (preview->due_count < definition->trigger_count)
+    // The job is for manual runs, or also has triggers without a schedule, such as events
+    if (!definition->trigger_count || preview->due_count < definition->trigger_count)
         return NULL;
     if (!preview_next(preview, now_ms, &due_ms))
         return definition->not_after_ms ? "there is no due time before `not_after`"

@@ -149,7 +149,7 @@ const struct job_key job_keys[] = {
             "run", .default_text = "anchor")},
     {"at", NULL, TYPE(INSTANTS, LIMIT_INSTANT_COUNT_MAX),
      OPTION("at", "TIME", "run once at this time, like 2027-03-28T01:30; the command line also accepts "
-            "tomorrow 02:30 or in 1h", REPEATABLE), .trigger = DEFINITION_AT},
+            "now, tomorrow 02:30 or in 1h", REPEATABLE), .trigger = DEFINITION_AT},
     {"expires", NULL, TYPE(SPAN, ANY_SPAN),
      OPTION("expires", "DUR", "how late a one-time run may still start",
             .default_text = "the catch-up window"),

@@ -115,14 +115,10 @@ static bool check_keys(const struct job_value *value, const struct job_file_node
 
 // ---- checks of the whole job ----
 
-static bool check_triggers(struct job_reading *reading, const struct job_file_node *map)
+static bool check_triggers(struct job_reading *reading)
 {
     struct preview preview;
     struct preview_error error;
-    if (reading->definition->trigger_count == 0)
-        return job_reading_fail(
-            reading, map,
-            "no trigger: add one of cron, daily, weekly, every, at, event, file, after, boot or member");
     int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
     if (outcome == 0) {
         preview_close(&preview);
@@ -245,7 +241,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     job->definition.triggers = triggers;
     set_default_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
-                   fill_user(&reading, map) && check_triggers(&reading, map);
+                   fill_user(&reading, map) && check_triggers(&reading);
     // The zone does not matter to this job, so store UTC to get the same definition on any machine.
     if (!job->has_zone && !job->needs_zone)
         job->definition.zone = "UTC";

@@ -59,7 +59,6 @@ class Usability(fleet_case.FleetCase):
         self.assertEqual(after("--at", "2090-01-01T09:00")[:2], ['at: ["2090-01-01T00:00:00.000Z"]', "zone: Asia/Tokyo"])
         self.assertEqual(one.ask("set", "job", "--retry", "2"), {"name": "job", "version": 4, "changed": False})
         for options, status, output in ((("--at", "2020-01-01"), fleet.FAILED, "never be due"),
-                                      (("--unset", "at"), fleet.USAGE, "no trigger"),
                                       (("--unset", "tiem-limit"), fleet.USAGE, "did you mean time-limit?"),
                                       (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: expected days and a time"),
                                       (("--daily", "25:00"), fleet.USAGE, "--daily: `25:00`: expected a time of day"),

@@ -24,7 +24,6 @@ BAD_COMMANDS = [
     (("add", "x", "--every", "5 parsecs", *fleet.USER, *FOR_EVER), "parsecs"),
     (("add", "x", "--at", "2027-02-30T00:00", *fleet.USER, *FOR_EVER), "2027-02"),
     (("add", "x", "--at", "1999-01-01T00:00", *fleet.USER, *FOR_EVER), "passed"),
-    (("add", "x", *fleet.USER, *FOR_EVER), "no trigger"),
     (("add", "x", "--every", "1s", *fleet.USER), "command"),
     (("add", "x", "--every", "1s", *fleet.USER, "--"), "command"),
     (("add", "two\nlines", "--every", "1s", *fleet.USER, *FOR_EVER), "name"),

@@ -6,6 +6,7 @@
 #include "node/cli/client/run_ref.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
+#include "node/cli/output/line_filter.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/terminal_escaping.h"
@@ -25,8 +26,9 @@ struct tail {
 
 struct printer {
     bool is_json, is_raw;
-    struct tail tails[3]; // incomplete character of each output stream
-    uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
+    struct line_filter *filter; // borrowed; open only with --grep
+    struct tail tails[3];       // incomplete character of each output stream
+    uint64_t next_offset;       // expected offset of the next chunk; a gap means that output was dropped
     // One more than the log offset at which the last notice (such as "12 MiB omitted") was printed, or 0 if
     // none was
     uint64_t note_offset;
@@ -86,17 +88,35 @@ static void print_note(struct printer *printer, struct bytes data)
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
+static void print_data(struct printer *printer, struct bytes data, uint8_t stream)
+{
+    if (printer->is_raw)
+        write_out(printer, data);
+    else if (data.size)
+        print_escaped(printer, data, stream);
+}
+
+static void flush_filter(struct printer *printer)
+{
+    for (uint8_t stream = 1; stream <= 2; stream++) {
+        CLEANUP(buffer_deinit) struct buffer lines = {0};
+        line_filter_flush(printer->filter, stream, &lines);
+        print_data(printer, buffer_view(&lines), stream);
+    }
+}
+
 static void print_output(struct printer *printer, const struct control_log *log)
 {
     if (log->offset > printer->next_offset) {
+        flush_filter(printer);
         struct print_text gap = print_format("%s of output omitted here: the output limit was exceeded",
                                              print_size(log->offset - printer->next_offset).text);
         print_note(printer, bytes_of_text(gap.text));
     }
-    if (printer->is_raw)
-        write_out(printer, log->data);
-    else
-        print_escaped(printer, log->data, log->stream);
+    CLEANUP(buffer_deinit) struct buffer lines = {0};
+    if (printer->filter->is_open)
+        line_filter_add(printer->filter, log->stream, log->data, &lines);
+    print_data(printer, printer->filter->is_open ? buffer_view(&lines) : log->data, log->stream);
 }
 
 static void print_chunk(struct printer *printer, const struct control_log *log)
@@ -149,11 +169,11 @@ static bool next_reply(struct client *client, struct printer *printer, struct co
 // Prints the output of one run. A run that consists of several tasks has no output of its own, so its tasks
 // are added to `tasks` instead.
 static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
-                  struct task_rows *tasks)
+                  struct line_filter *filter, struct task_rows *tasks)
 {
     struct control_reply reply;
-    struct printer printer = {.is_json = command_line_has(line, "json"),
-                              .is_raw = command_line_has(line, "raw")};
+    struct printer printer = {
+        .filter = filter, .is_json = command_line_has(line, "json"), .is_raw = command_line_has(line, "raw")};
     struct control_request request = {
         .kind = CONTROL_LOGS, .job = ref->job, .run = ref->run, .follow = command_line_has(line, "follow")};
     if (tasks) {
@@ -170,6 +190,7 @@ static int follow(const struct command_line *line, struct client *client, const 
         else if (reply.kind == CONTROL_REPLY_RUN && tasks)
             task_rows_add(tasks, &reply.is.run);
     }
+    flush_filter(&printer);
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
     else if (!has_output && client->end.exit_status == COMMAND_PARTIAL && !client->end.text[0])
@@ -180,41 +201,53 @@ static int follow(const struct command_line *line, struct client *client, const 
 }
 
 // Prints the output of one task. Its heading goes to stderr, so that stdout holds only the tasks' output.
-static int show_task(const struct command_line *line, struct client *client, const struct control_run *row)
+// With --grep, each line names its task instead.
+static int show_task(const struct command_line *line, struct client *client, const struct control_run *row,
+                     struct line_filter *filter)
 {
     struct run_ref ref = {0};
     bool names_node = row->task_number && row->node[0];
     bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
     hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
     snprintf(ref.job, sizeof ref.job, "%s", row->job); // so that the agent asks only the job's replicas
-    print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "", names_node ? row->node : "",
-                 run_text_of_reply(row), row->reason[0] ? ", " : "", reason_text(row->reason).text,
-                 is_silent ? "; no output" : "");
-    return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
+    snprintf(filter->prefix, sizeof filter->prefix, "%s: ", row->task_text);
+    if (!filter->is_open || !row->has_run)
+        print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "",
+                     names_node ? row->node : "", run_text_of_reply(row), row->reason[0] ? ", " : "",
+                     reason_text(row->reason).text, is_silent ? "; no output" : "");
+    return is_silent ? COMMAND_DONE : follow(line, client, &ref, filter, NULL);
 }
 
 int commands_logs(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct run_ref ref = {0};
+    CLEANUP(line_filter_deinit) struct line_filter filter = {0};
+    const char *pattern = command_line_find(line, "grep");
+    if (pattern && command_line_has(line, "json"))
+        return print_usage("--grep cannot be combined with --json, which prints chunks instead of lines");
+    if (pattern)
+        RETURN_IF_ERROR(line_filter_init(&filter, pattern));
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
     CLEANUP(task_rows_deinit) struct task_rows tasks = {0};
-    int status = follow(line, &client, &ref, &tasks);
+    int status = follow(line, &client, &ref, &filter, &tasks);
     // The output of the healthy nodes would bury that of the failed ones. Shards are all shown.
     size_t failed_count = 0, hidden_count = 0;
     for (const struct control_run *row = tasks.rows; row && row < tasks.rows + tasks.count; row++)
         failed_count += !row->task_number && run_task_has_failed(run_status_of_reply(row));
     for (size_t i = 0; i < tasks.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
-        if (failed_count && run_status_of_reply(&tasks.rows[i]) == LEDGER_OK) {
+        if (failed_count && !pattern && run_status_of_reply(&tasks.rows[i]) == LEDGER_OK) {
             hidden_count++;
             continue;
         }
-        int task_status = show_task(line, &client, &tasks.rows[i]);
+        int task_status = show_task(line, &client, &tasks.rows[i], &filter);
         status = task_status == COMMAND_DONE ? status : task_status;
     }
     if (hidden_count)
         print_notice("%zu node%s succeeded; select one with --node to see its output", hidden_count,
                      hidden_count == 1 ? "" : "s");
+    if (pattern && !filter.match_count && status == COMMAND_DONE)
+        return print_failure("no line of this run's output matches `%.80s`", pattern);
     return status;
 }

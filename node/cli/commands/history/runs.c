@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/job_selection.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_ref.h"
@@ -24,11 +25,13 @@
 #include "proto/reason/reason.h"
 
 enum {
+    LIMIT_DEFAULT = 20,
     LIMIT_MAX = 10000,
 };
 
 struct list {
     struct zone_file zone;
+    struct job_view_names matches; // the jobs that match the argument, if it is a pattern
     struct task_rows runs;
     struct queues queues; // queues of the nodes that have unfinished runs
     bool is_long;
@@ -249,13 +252,79 @@ static int read_request(const struct command_line *line, const struct list *list
     return option_count(line, "limit", LIMIT_MAX, &request->limit);
 }
 
-static int show(const struct command_line *line, struct client *client, struct control_request *request,
-                struct list *list)
+static void fetch(struct client *client, const struct control_request *request, struct task_rows *runs)
 {
     struct control_reply reply;
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        task_rows_add(&list->runs, &reply.is.run);
+        task_rows_add(runs, &reply.is.run);
+}
+
+// Merges the rows before and from `split`, each newest first, and keeps `limit` runs with their tasks.
+static void merge_newest(struct task_rows *runs, size_t split, size_t limit)
+{
+    const struct control_run *rows = runs->rows;
+    struct control_run *merged = base_alloc(runs->capacity + 1, sizeof *merged);
+    size_t count = 0;
+    for (size_t left = 0, right = split; limit && count < runs->count; limit--) {
+        const bool is_left =
+            right == runs->count || (left < split && rows[left].due_ms >= rows[right].due_ms);
+        size_t *at = is_left ? &left : &right;
+        do
+            merged[count++] = rows[(*at)++];
+        while (*at < (is_left ? split : runs->count) && rows[*at].is_task);
+    }
+    free(runs->rows);
+    runs->rows = merged;
+    runs->count = count;
+}
+
+// Adds what `end` says about gaps in one job's history to `sum`, whose texts are kept in `arena`.
+static void merge_end(struct control_reply *sum, const struct control_reply *end, struct arena *arena)
+{
+    const char **names = arena_alloc(arena, sum->unreachable_count + end->unreachable_count, sizeof *names);
+    for (size_t i = 0; i < sum->unreachable_count; i++)
+        names[i] = sum->unreachable[i];
+    for (size_t i = 0; i < end->unreachable_count; i++) {
+        size_t at = 0;
+        while (at < sum->unreachable_count && strcmp(names[at], end->unreachable[i]) != 0)
+            at++;
+        if (at == sum->unreachable_count)
+            names[sum->unreachable_count++] = arena_text(arena, bytes_of_text(end->unreachable[i]));
+    }
+    sum->unreachable = names;
+    sum->complete &= end->complete;
+    sum->exit_status = MAX_OF(sum->exit_status, end->exit_status);
+    if (end->text[0])
+        sum->text = arena_text(arena, bytes_of_text(end->text));
+    if (reason_code(end->history_end))
+        sum->history_end = arena_text(arena, bytes_of_text(end->history_end));
+}
+
+// Asks job by job, because in the history of all jobs a busy one would crowd out those that match.
+static void fetch_matches(struct client *client, struct control_request request, struct list *list)
+{
+    struct control_reply sum = {.kind = CONTROL_REPLY_END, .complete = true, .text = "", .history_end = ""};
+    const size_t limit = request.duplicates ? SIZE_MAX : request.limit ? request.limit : LIMIT_DEFAULT;
+    for (size_t i = 0; i < list->matches.count; i++) {
+        const size_t split = list->runs.count;
+        request.job = list->matches.list[i];
+        fetch(client, &request, &list->runs);
+        if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+            return;
+        merge_newest(&list->runs, split, limit);
+        merge_end(&sum, &client->end, &list->runs.texts);
+    }
+    client->end = sum;
+}
+
+static int show(const struct command_line *line, struct client *client, struct control_request *request,
+                struct list *list)
+{
+    if (list->matches.count)
+        fetch_matches(client, *request, list);
+    else
+        fetch(client, request, &list->runs);
     int status = (int)client->end.exit_status;
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
@@ -296,13 +365,16 @@ int commands_runs(const struct command_line *line)
 {
     const char *typed = command_line_argument(line, 0);
     struct session session = {0};
-    struct list list = {
-        .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .runs.texts.ceiling = SIZE_MAX};
+    struct list list = {.has_job = typed && !job_selection_is_pattern(typed),
+                        .is_long = command_line_has(line, "long"),
+                        .runs.texts.ceiling = SIZE_MAX};
     char name[NAME_JOB_SIZE] = "";
     struct control_request request = {.kind = CONTROL_RUNS, .job = name};
-    int status = typed ? job_view_name(typed, name) : COMMAND_DONE;
+    int status = list.has_job ? job_view_name(typed, name) : COMMAND_DONE;
     if (status == COMMAND_DONE)
         status = session_open(line, &session);
+    if (status == COMMAND_DONE && !list.has_job)
+        status = job_selection_list(line, &session, &list.matches);
     if (status == COMMAND_DONE)
         status = open_zone(line, &session, name, &list);
     if (status == COMMAND_DONE)
@@ -310,6 +382,7 @@ int commands_runs(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = show(line, &session.client, &request, &list);
     session_close(&session);
+    job_selection_deinit(&list.matches);
     queues_deinit(&list.queues);
     task_rows_deinit(&list.runs);
     return status;

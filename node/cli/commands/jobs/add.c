@@ -112,10 +112,14 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("runs  %s", fanout);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         print_line("runs  at most once, and only if a majority of the voters agrees");
+    if (!definition->trigger_count)
+        print_line("when  no trigger; start it with `katydid run %s`", name);
     print_joins(definition);
     if (definition->rate && !command_line_has(line, "rate"))
         print_line("rate  at most %u runs an hour, to keep up with its upstream jobs (--rate)",
                    definition->rate);
+    if (is_once(definition) && definition->triggers[0].instants_ms[0] == stamp_wall_ms(definition->since) + 1)
+        print_line("once  now");
     print_next(preview, is_once(definition) ? "once" : "next");
     trigger_view_catch_up(definition, preview_period_ms(preview, clock_wall_ms()), catch_up);
     if (catch_up[0])
@@ -128,7 +132,6 @@ static int put_job(const struct command_line *line, struct session *session, str
                    const struct preview *preview)
 {
     const char *name = name_short_job(session->view.job);
-    job_change_set_first(&job->definition, session->view.dead_incarnation + 1, sign_stamp(&session->signer));
     struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     if (command_line_has(line, "json"))
@@ -177,6 +180,8 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(demand_check(&session, definition));
     const struct active_runs active =
         session.view.dead_incarnation ? active_runs_fetch(&session.client, name) : (struct active_runs){0};
+    job_change_set_first(&job->definition, session.view.dead_incarnation + 1, sign_stamp(&session.signer));
+    add_options_keep_due(line, &job->definition, arena);
     RETURN_IF_ERROR(put_job(line, &session, job, preview));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(line, &session, definition, name);
@@ -193,6 +198,6 @@ int commands_add(const struct command_line *line)
     RETURN_IF_ERROR(read_job(line, zone.name, &arena, &job));
     if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         return print_failure("%s", error.error.text);
-    RETURN_IF_ERROR(add_options_check_future(&preview, &job.definition, "added"));
+    RETURN_IF_ERROR(add_options_check_future(line, &preview, &job.definition, "added"));
     return add_to_fleet(line, &job, &preview, &arena);
 }

@@ -130,6 +130,8 @@ static json_t *list_triggers(const struct job_schema_job *job, const struct prev
 {
     const struct definition *definition = &job->definition;
     json_t *list = json_array();
+    if (!definition->trigger_count && !is_json)
+        wrap_field("  when    ", "no trigger; only `katydid run` starts it");
     for (size_t i = 0; i < definition->trigger_count; i++) {
         char words[EXPLAIN_TEXT_SIZE] = "";
         trigger_view_explain(definition, i, preview->zone.zone, words);

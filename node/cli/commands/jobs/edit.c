@@ -30,6 +30,7 @@
 #include "node/os/clock.h"
 
 struct editing {
+    const struct command_line *line;
     bool is_json;
     struct session *session;
     struct job_view *view; // the version being edited
@@ -150,9 +151,13 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     const struct active_join join =
         active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
+    add_options_keep_due(editing->line, definition, &editing->set.arena);
     sign_definition(signer, definition, session_add(editing->session));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);
+    if (!definition->trigger_count && editing->base.definition->trigger_count)
+        print_notice("%s has no trigger any more; only `katydid run` starts it",
+                     name_short_job(editing->view->job));
     active_runs_notice(&active, editing->view->job, ACTIVE_RUNS_EDITED);
     active_runs_notice_retries(&active, editing->view->job, ACTIVE_RUNS_EDITED);
     active_runs_notice_join(&join, editing->view->job);
@@ -205,14 +210,15 @@ static int edit(const struct command_line *line, struct editing *editing)
 
 // Fails if the schedule was changed to one that is never due, so that a mistyped time cannot replace a
 // working one.
-static int check_future(const struct definition *definition, const struct definition *before)
+static int check_future(const struct command_line *line, const struct definition *definition,
+                        const struct definition *before)
 {
     const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
     struct preview preview;
     struct preview_error error;
     if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))
         return COMMAND_DONE;
-    const int status = add_options_check_future(&preview, definition, "changed");
+    const int status = add_options_check_future(line, &preview, definition, "changed");
     preview_close(&preview);
     return status;
 }
@@ -228,7 +234,7 @@ static int set(const struct command_line *line, struct editing *editing)
     RETURN_IF_ERROR(default_rate_choose(&job, 1, editing->session));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
-    RETURN_IF_ERROR(check_future(&job.definition, before));
+    RETURN_IF_ERROR(check_future(line, &job.definition, before));
     RETURN_IF_ERROR(check_fleet(editing->session, &job.definition));
     return sign_and_put(editing, &job.definition);
 }
@@ -237,7 +243,7 @@ static int change(const struct command_line *line, int (*how)(const struct comma
 {
     CLEANUP(session_close) struct session session = {0};
     struct editing editing = {
-        .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
+        .line = line, .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
     if (status == COMMAND_DONE) {
         job_view_base(&session.trust, &session.view, &editing.base);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/calendar/text/job_text.h"
+#include "node/cli/client/job_selection.h"
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/session.h"
@@ -33,6 +34,7 @@ struct row {                // one table row; its strings live in the list's are
 };
 
 struct list {
+    const struct command_line *line;
     struct zone_file zone;
     struct arena texts;
     struct row *rows; // owned
@@ -78,6 +80,8 @@ static void add_row(struct list *list, const struct job_view *view)
 static int add_job(void *context, const struct job_view *view)
 {
     struct list *list = context;
+    if (list->line->argument_count && !job_selection_has(list->line, view->job))
+        return COMMAND_DONE;
     list->has_unknown |= view->row->is_unknown;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
     if (list->documents)
@@ -220,13 +224,16 @@ static int fetch_jobs(struct session *session, struct list *list)
 int commands_jobs(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
-    struct list list = {.zone = zone_file_local(),
+    struct list list = {.line = line,
+                        .zone = zone_file_local(),
                         .texts.ceiling = SIZE_MAX,
                         .indexes = json_object(),
                         .documents = command_line_has(line, "json") ? json_array() : NULL};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = fetch_jobs(&session, &list);
+    if (status == COMMAND_DONE && line->argument_count && !list.count)
+        status = job_selection_refuse(line->arguments[0]);
     if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
     else if (list.count && !list.documents)

@@ -255,7 +255,6 @@ static void wrong_triggers_point_at_the_column(void **state)
              "not the name of a time zone");
     rejected(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "`zone: local` needs");
     rejected(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs a UTC offset");
-    rejected(LINE_3("^{run: [x]}"), "no trigger");
     rejected(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
 }
 
