@@ -330,8 +330,10 @@ void attempts_mark_running(struct attempt_table *table, const struct run_id *run
         struct attempt *attempt = attempts_find_attempt(&table->items[i], run);
         // Mark only runs on other nodes. The job's new owner (epoch->node) already tracks its own runs as
         // local processes.
-        if (attempt && !node_id_equal(&attempt->executor, &epoch->node))
+        if (attempt && !node_id_equal(&attempt->executor, &epoch->node)) {
             attempt->running = *epoch;
+            attempt->is_deferred = false;
+        }
     }
 }
 

@@ -212,13 +212,14 @@ int message_dispatch_decode(struct bytes body, struct message_dispatch *ret)
     struct reader reader = reader_of(body);
     uint8_t kind = reader_u8(&reader), is_overdue = reader_u8(&reader);
     uint64_t since_ms = reader_u64(&reader);
-    bool is_valid = !reader.failed && kind >= MESSAGE_DISPATCH_OFFER && kind <= MESSAGE_DISPATCH_REFUSED &&
+    uint32_t number = reader_u32(&reader);
+    bool is_valid = !reader.failed && kind >= MESSAGE_DISPATCH_OFFER && kind <= MESSAGE_DISPATCH_DEFERRED &&
                     is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
                     !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
                     claims->count == 1;
     if (is_valid)
         *ret = (struct message_dispatch){(enum message_dispatch_kind)kind, is_overdue, (int64_t)since_ms,
-                                         *claims};
+                                         *claims, number};
     return is_valid ? 0 : MESSAGE_MALFORMED;
 }
 
@@ -227,6 +228,7 @@ void message_dispatch_encode(const struct message_dispatch *dispatch, struct buf
     buffer_add_u8(out, (uint8_t)dispatch->kind);
     buffer_add_u8(out, dispatch->is_overdue);
     buffer_add_u64(out, (uint64_t)dispatch->since_ms);
+    buffer_add_u32(out, dispatch->number);
     ledger_claims_encode(&dispatch->claim, 1, out);
 }
 

@@ -325,6 +325,8 @@ enum message_dispatch_kind {
     // The node asked to run the attempt refuses, because the requester no longer owns the job, or because the
     // node has restarted since the run was assigned to it.
     MESSAGE_DISPATCH_REFUSED,
+    // The run lacks votes, and will not start until the owner repeats MESSAGE_DISPATCH_START.
+    MESSAGE_DISPATCH_DEFERRED,
 };
 
 struct message_dispatch {
@@ -334,6 +336,7 @@ struct message_dispatch {
     bool is_overdue;
     int64_t since_ms;          // wall time since which the run has been ready to start
     struct ledger_claim claim; // the assignment of the run to a node, for a single due time
+    uint32_t number;           // counts the owner's messages about this claim from 0; a reply repeats it
 };
 int message_dispatch_decode(struct bytes body, struct message_dispatch *ret) WARN_UNUSED;
 void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);

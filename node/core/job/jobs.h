@@ -101,6 +101,7 @@ struct jobs_pending {
     bool is_placed;
     bool awaits_votes; // is_held because no majority has voted for it yet (scheduler/vote_wait.h)
     bool lacks_voters; // too few voters answered, so later runs need not try
+    bool is_deferred;  // waits for the owner's next START (scheduler/vote_deferral.h)
     uint64_t taken_ms; // monotonic time since which the votes are known to be another node's, or 0
     // If waiting for a start condition: earliest wall time at which the attempt could have started
     int64_t ready_ms;

@@ -11,6 +11,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -133,6 +134,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
     const struct attempts_row *due = attempts_find(&job->attempts, &key);
     for (size_t i = 0; i < due->attempt_count; i++)
         due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
+    attempts_find_attempt(due, &message->claim.run)->dispatch_number = message->number;
     launch_send_definition(takeovers->schedule, job);
     jobs_add_pending(job, &pending);
     int64_t local_due_ms = key.due_ms + local_due_shift_ms(job, &key);
@@ -213,6 +215,8 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
     bool is_current = is_from_owner(takeovers, job, claim),
          is_cancel = message->kind == MESSAGE_DISPATCH_CANCEL;
     const char *obstacle = find_obstacle(takeovers, job, message);
+    if (is_current && !is_cancel)
+        vote_deferral_on_start(takeovers->schedule, job, message);
     if (has_started(takeovers, job, claim)) {
         if (is_current && is_cancel)
             runs_cancel(takeovers->runs, job->name, &claim->run);

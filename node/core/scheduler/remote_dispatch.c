@@ -9,6 +9,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
@@ -92,7 +93,7 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
 {
     const struct attempts_key key = remote_dispatch_key_of(item);
     const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
-                                             item->claim};
+                                             item->claim, item->tries};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (attempts_is_event(&key) && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
@@ -129,6 +130,7 @@ static void dispatch_to(struct schedule *schedule, struct job *job, const struct
     struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
     struct attempt *attempt = attempts_find_attempt(due, &claim.run);
     attempt->running = attempt->unsent = job->ownership.epoch;
+    attempt->is_deferred = false;
     // Remember when the attempt was queued, so that it is not considered late if the other node does not run
     // it and this node claims it again.
     due->queued_ms = pending->start_ms;
@@ -223,30 +225,6 @@ static bool is_repeat_refusal(const struct remote_dispatch *remote,
     return false;
 }
 
-bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
-                              const struct message_dispatch *message)
-{
-    struct remote_dispatch *remote = &schedule->remote;
-    struct remote_dispatch_item *item = find_item(remote, &message->claim.run, &job->ownership.epoch);
-    bool is_refusal = message->kind == MESSAGE_DISPATCH_REFUSED;
-    if (!item || job->ownership.role != OWNER_STATE_OWNER ||
-        item->state != (is_refusal ? REMOTE_DISPATCH_SENT : REMOTE_DISPATCH_OFFERED) ||
-        !node_id_equal(&item->claim.executor, &message->claim.executor) ||
-        strcmp(item->claim.occurrence.job, job->name) != 0 || (is_refusal && is_repeat_refusal(remote, item)))
-        return false;
-    if (message->kind == MESSAGE_DISPATCH_ACCEPT) {
-        const struct remote_dispatch_item offered = *item;
-        SORTED_REMOVE(remote->items, remote->count, (size_t)(item - remote->items));
-        handle_accept(schedule, job, offered);
-        return false;
-    }
-    item->state = REMOTE_DISPATCH_DECLINED;
-    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_DECLINED_MS;
-    return is_refusal;
-}
-
-// --- sending dispatches ---
-
 // Returns the unfinished attempt that `item` tracks. Returns NULL if the attempt has ended, if the node
 // running it is dead, or if this node has lost or re-acquired the job since it assigned the attempt. An
 // ended attempt may have left the table, and a peer may since have sent its claim again without the result.
@@ -264,6 +242,47 @@ static struct attempt *find_open(const struct schedule *schedule, const struct j
     return is_open && !fleet_is_offline(schedule->fleet, &attempt->executor) ? attempt : NULL;
 }
 
+static void handle_deferral(struct schedule *schedule, struct job *job, struct remote_dispatch_item *item,
+                            uint32_t number)
+{
+    struct attempt *attempt = find_open(schedule, job, item);
+    if (!attempt || attempt->is_cancelled || !job->spec.is_at_most_once || number != item->tries - 1)
+        return;
+    attempt->is_deferred = true;
+    item->resumed_ms = 0;
+    item->next_ms = schedule->self->now_ms + VOTE_DEFERRAL_PAUSE_MS;
+    schedule_wake(schedule, job); // a later run goes before the next deferred one
+}
+
+bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,
+                              const struct message_dispatch *message)
+{
+    struct remote_dispatch *remote = &schedule->remote;
+    struct remote_dispatch_item *item = find_item(remote, &message->claim.run, &job->ownership.epoch);
+    bool is_refusal = message->kind == MESSAGE_DISPATCH_REFUSED,
+         is_deferral = message->kind == MESSAGE_DISPATCH_DEFERRED;
+    if (!item || job->ownership.role != OWNER_STATE_OWNER ||
+        item->state != (is_refusal || is_deferral ? REMOTE_DISPATCH_SENT : REMOTE_DISPATCH_OFFERED) ||
+        !node_id_equal(&item->claim.executor, &message->claim.executor) ||
+        strcmp(item->claim.occurrence.job, job->name) != 0 || (is_refusal && is_repeat_refusal(remote, item)))
+        return false;
+    if (is_deferral) {
+        handle_deferral(schedule, job, item, message->number);
+        return false;
+    }
+    if (message->kind == MESSAGE_DISPATCH_ACCEPT) {
+        const struct remote_dispatch_item offered = *item;
+        SORTED_REMOVE(remote->items, remote->count, (size_t)(item - remote->items));
+        handle_accept(schedule, job, offered);
+        return false;
+    }
+    item->state = REMOTE_DISPATCH_DECLINED;
+    item->next_ms = schedule->self->now_ms + REMOTE_DISPATCH_DECLINED_MS;
+    return is_refusal;
+}
+
+// --- sending dispatches ---
+
 // Sends START or CANCEL to the node that was assigned the attempt, and schedules the next resend. Returns
 // false if nothing more needs to be sent for this attempt.
 static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item *item)
@@ -272,6 +291,13 @@ static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item
     struct attempt *attempt = find_open(schedule, job, item);
     if (!attempt)
         return false;
+    if (attempt->is_deferred && !attempt->is_cancelled) {
+        const struct attempts_key key = remote_dispatch_key_of(item);
+        if (!schedule_may_resume(schedule, job, &key))
+            return true;
+        attempt->is_deferred = false;
+        item->resumed_ms = schedule->self->now_ms;
+    }
     item->state = REMOTE_DISPATCH_SENT;
     item->next_ms = 0;
     if (item->is_unsent && !links_find_working(schedule->net, &item->claim.executor, false))

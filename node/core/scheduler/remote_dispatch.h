@@ -59,6 +59,7 @@ struct remote_dispatch_item {
     uint64_t first_ticket, last_ticket;
     uint64_t claimed_ms; // monotonic time at which the claim was written
     uint64_t next_ms;    // monotonic time of the next check
+    uint64_t resumed_ms; // monotonic time of the START that ended a deferral (vote_deferral.h), or 0
     uint32_t tries;
     bool is_unsent; // this node wrote the claim and has not yet passed START to a link
 };

@@ -71,6 +71,9 @@ bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
 bool schedule_may_start(const struct schedule *schedule, const struct job *job);
 // Counts the job's due times that are running or queued, on any node.
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
+// Returns false if the run or task is deferred (vote_deferral.h) and other runs keep the job busy.
+bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
+                         const struct attempts_key *key);
 // Returns true if this node's clock can be used to schedule the job. The clock check at startup must be done.
 // If the job depends on the wall clock, the clock must also not currently need a correction.
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);

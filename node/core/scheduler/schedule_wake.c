@@ -12,6 +12,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
+#include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
 #include "node/ledger/rollout_batches.h"
@@ -76,12 +77,32 @@ static bool is_active_elsewhere(const struct schedule *schedule, const struct jo
     return !fleet_is_offline(schedule->fleet, &open->executor);
 }
 
-uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
+// Deferred runs count only beyond SCHEDULE_QUEUE_MAX, and only against new runs, which bounds their number.
+static uint32_t count_active(const struct schedule *schedule, const struct job *job, bool is_resuming)
 {
     uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
-    for (size_t i = 0; i < job->attempts.count; i++)
-        count += is_active_elsewhere(schedule, job, &job->attempts.items[i]);
+    for (size_t i = 0, deferred_count = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (is_active_elsewhere(schedule, job, due))
+            count += !vote_deferral_holds(job, due, is_resuming) ||
+                     (!is_resuming && ++deferred_count > SCHEDULE_QUEUE_MAX);
+    }
     return count;
+}
+
+uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
+{
+    return count_active(schedule, job, false);
+}
+
+bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
+                         const struct attempts_key *key)
+{
+    const struct attempts_key whole = jobs_is_task(job, &key->target) ? attempts_parent_of(key) : *key;
+    const struct attempts_row *due = attempts_find(&job->attempts, &whole);
+    return !due || !vote_deferral_holds(job, due, true) ||
+           count_active(schedule, job, true) <
+               definition_parallel_count(jobs_definition(schedule->jobs, job));
 }
 
 bool schedule_is_waiting(const struct job *job, const struct attempts_key *key)
@@ -129,6 +150,9 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
                            const struct jobs_pending *pending)
 {
     if (schedule_is_admitted(job, pending)) {
+        if (job->ownership.is_executor ? pending->is_deferred
+                                       : !schedule_may_resume(schedule, job, &pending->key))
+            return false;
         CLEANUP(run_version_deinit) struct run_version version = {0};
         return !run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) ||
                job->run_count + job->pending.queued_count < local_run_limit(version.definition);

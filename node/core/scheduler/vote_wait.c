@@ -11,6 +11,7 @@
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/failure_receipts.h"
@@ -130,6 +131,9 @@ static void try_again(const struct schedule *schedule, struct job *job, const st
     struct self *self = schedule->self;
     int64_t pause_ms = MIN_OF(MAX_OF((self->wall_ms - run->ready_ms) / 10, PAUSE_MS_MIN), PAUSE_MS_MAX);
     pause_ms += (int64_t)random_below(&self->random, (uint64_t)pause_ms);
+    const bool is_deferred = !taken_ms && vote_deferral_begin(schedule, job, run);
+    if (is_deferred) // the owner sets the pace
+        pause_ms = 0;
     const struct jobs_pending pending = {
         .key = run->key,
         .attempt = run->attempt,
@@ -137,6 +141,7 @@ static void try_again(const struct schedule *schedule, struct job *job, const st
         .is_held = true,
         .awaits_votes = !taken_ms,
         .lacks_voters = !taken_ms && vote_round_lacks_voters(run->round),
+        .is_deferred = is_deferred,
         .taken_ms = taken_ms,
         .ready_ms = run->ready_ms,
         .start_ms = MAX_OF(MIN_OF(self->wall_ms + pause_ms, limit_ms), run->key.due_ms),
@@ -264,7 +269,7 @@ bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
         if ((run->state == RUN_STARTING || is_late) && strcmp(run->job, job->name) == 0)
             return true;
     }
-    return false;
+    return vote_deferral_is_trying(schedule, job);
 }
 
 bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *job,

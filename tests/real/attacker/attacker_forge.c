@@ -156,7 +156,7 @@ static enum message_type forge_dispatch(const struct attacker_link *link, const 
     const struct node_id self = node_id_of(&signer.key), other = node_id_of(&link->stream.remote);
     struct message_dispatch dispatch = {
         .kind = (enum message_dispatch_kind)(
-            MESSAGE_DISPATCH_OFFER + random_below(MESSAGE_DISPATCH_REFUSED - MESSAGE_DISPATCH_OFFER + 1)),
+            MESSAGE_DISPATCH_OFFER + random_below(MESSAGE_DISPATCH_DEFERRED - MESSAGE_DISPATCH_OFFER + 1)),
         .is_overdue = random_below(2),
         .claim = {.occurrence = random_occurrence(job),
                   .executor = random_below(2) ? other : self,

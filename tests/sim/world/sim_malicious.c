@@ -115,7 +115,7 @@ void sim_malicious_dispatch(struct sim_node *attacker, const struct sim_node *to
                             enum message_dispatch_kind word, const struct ledger_claim *claim)
 {
     struct buffer body = {0};
-    message_dispatch_encode(&(struct message_dispatch){word, true, claim->at_ms, *claim}, &body);
+    message_dispatch_encode(&(struct message_dispatch){word, true, claim->at_ms, *claim, 0}, &body);
     sim_malicious_send(attacker, to, MESSAGE_DISPATCH, buffer_view(&body));
     buffer_deinit(&body);
 }

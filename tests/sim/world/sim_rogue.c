@@ -315,8 +315,8 @@ static void write_message(const struct lie *lie, const struct sim_node *to, uint
 {
     const struct message_health health = health_of(lie);
     const struct message_dispatch dispatch = {
-        (enum message_dispatch_kind)sim_between(lie->sim, MESSAGE_DISPATCH_OFFER, MESSAGE_DISPATCH_REFUSED),
-        true, lie->wall_ms, claim_of(lie, sim_chance(lie->sim, 500))};
+        (enum message_dispatch_kind)sim_between(lie->sim, MESSAGE_DISPATCH_OFFER, MESSAGE_DISPATCH_DEFERRED),
+        true, lie->wall_ms, claim_of(lie, sim_chance(lie->sim, 500)), 0};
     const struct message_relay relay = {.to = to->identity->id,
                                         .from = lie->other->identity->id,
                                         .is_caller = true,

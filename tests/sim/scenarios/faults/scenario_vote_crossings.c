@@ -215,6 +215,73 @@ static void due_times_blocked_by_a_fast_clock_run_after_failover(void **state)
     scenario_end(sim);
 }
 
+static size_t count_starts_due(const struct sim *sim, const char *time)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++)
+        count += sim->check->starts[i].due_ms == scenario_time(time);
+    return count;
+}
+
+static void expect_no_overlap(const struct sim *sim)
+{
+    const struct sim_start *starts = sim->check->starts;
+    for (size_t i = 0; i < sim->check->start_count; i++)
+        for (size_t k = 0; k < i; k++)
+            if (starts[k].due_ms != starts[i].due_ms)
+                assert_in_range(starts[k].ended_ms, 1, starts[i].started_ms);
+}
+
+// With n1 offline and n2 rebooted, the runs up to 10:02 have no majority, but later ones do. n1 returns
+// during one of those, and in the second pass takes the job over.
+static void expect_later_runs_to_pass(struct sim_job job, const char *reboot_time, size_t start_count)
+{
+    job.node = NULL;
+    job.every_ms = MINUTES(1);
+    job.anchor_ms = 0;
+    job.catch_up = DEFINITION_CATCH_UP_ALL;
+    job.work[0] = "for=10000";
+    for (int has_takeover = 0; has_takeover <= 1; has_takeover++) {
+        job.prefer = has_takeover ? "n1" : "n4";
+        struct sim *sim = begin(new_fleet(AT("10:00:00")), &job);
+        sim_run(sim, SECONDS(1));
+        sim_node_power_cut(sim->nodes[0]);
+        scenario_until(sim, reboot_time);
+        sim_node_power_cut(sim->nodes[1]);
+        scenario_until(sim, AT("10:02:05"));
+        sim_node_switch_on(sim->nodes[1]);
+        scenario_until(sim, AT("10:04:30"));
+        assert_true(count_starts_due(sim, AT("10:02:00")) < start_count);
+        assert_int_equal(count_starts_due(sim, AT("10:03:00")), start_count);
+        assert_int_equal(count_starts_due(sim, AT("10:04:00")), start_count);
+        sim_node_switch_on(sim->nodes[0]);
+        scenario_until(sim, AT("10:06:50"));
+        assert_int_equal(scenario_starts(sim, "pay"), 6 * start_count);
+        expect_no_overlap(sim);
+        scenario_end(sim);
+    }
+}
+
+static void later_runs_pass_shards_without_votes(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 4};
+    expect_later_runs_to_pass(job, AT("10:00:52"), 4);
+}
+
+static void later_runs_pass_a_remote_retry_without_votes(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.work[1] = "fails=1";
+    job.retry_times = 1;
+    job.retry_delay_ms = 1000;
+    job.retry_on = DEFINITION_RETRY_ON_OTHER;
+    job.busy = DEFINITION_BUSY_QUEUE;
+    expect_later_runs_to_pass(job, AT("10:02:04"), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +294,8 @@ int main(void)
         cmocka_unit_test(drained_node_closes_its_claims_when_it_stops),
         cmocka_unit_test(deletion_closes_the_claims_of_a_restarted_node),
         cmocka_unit_test(due_times_blocked_by_a_fast_clock_run_after_failover),
+        cmocka_unit_test(later_runs_pass_shards_without_votes),
+        cmocka_unit_test(later_runs_pass_a_remote_retry_without_votes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
