@@ -100,7 +100,7 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused attempt
             permit_table_set_members permits_add permits_list
             overdue_find upstream_choose triggers_on_file definition_lets_finish
             voter_tick vote_recovery_is_done seals_find_floor vote_store_get ballot_box_add_votes
-            voter_list_majority)
+            voter_list_majority vote_store_load)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted_votes.c)
 target_link_libraries(sim_planted PRIVATE random_runs)

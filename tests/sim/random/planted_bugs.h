@@ -57,6 +57,7 @@ enum {
     PAUSES_DROP_FILES,
     EDITS_APPLY_AT_ONCE,
     VOTES_ARE_FORGOTTEN, // this and the following: planted_votes.c
+    VOTES_ARE_NOT_LOADED,
     VOTES_ARE_NOT_SYNCED,
     VOTERS_NEVER_ABSTAIN,
     LISTS_ARE_NOT_SEALED,

@@ -46,6 +46,14 @@ struct vote_store_job *__wrap_vote_store_get(struct vote_store *store, const str
     return job;
 }
 
+WRAP(void, vote_store_load, struct vote_store *store, const char *key, struct bytes value);
+
+void __wrap_vote_store_load(struct vote_store *store, const char *key, struct bytes value)
+{
+    if (!plants_is_chosen(VOTES_ARE_NOT_LOADED))
+        __real_vote_store_load(store, key, value);
+}
+
 static bool is_in_runner;
 
 WRAP(void, ballot_box_add_votes, struct ballot_box *box, const struct authority_log *log,

@@ -89,7 +89,7 @@ static bool has_succeeded(const struct sim *sim, const struct voting_occurrence 
 }
 
 // An operator repeats a run that is listed as not run, so that must be true. Only a restore may erase
-// records.
+// records, except that a fleet that has lost the time may record a missed run under a date far ahead.
 static bool is_outcome_true(const struct voting_world *world, const struct voting_occurrence *run)
 {
     if (run->status == LEDGER_OK)
@@ -98,6 +98,9 @@ static bool is_outcome_true(const struct voting_world *world, const struct votin
         return run->task_status || (run->started_ms && !has_succeeded(world->sim, run)) ||
                voting_was_restored(world, nodes_of(world->sim, run), run->date_ms);
     const unsigned informed = run->origin | run->executors;
+    if (run->status == LEDGER_OPEN && world->was_time_lost && !run->ballot_ms &&
+        run->ready_ms < world->far_clock_repaired_ms)
+        return true;
     if (run->status == LEDGER_OPEN)
         return voting_was_restored(world, informed ? informed : world->all, run->date_ms);
     return MAX_OF(run->status, run->task_status) >= LEDGER_LOST || !run->started_ms ||

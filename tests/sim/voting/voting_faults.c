@@ -154,6 +154,8 @@ static void repair(struct voting_world *world, struct sim_node *node)
     const int64_t ahead_ms = node->wall_offset_ms - state->skew_ms;
     if (ahead_ms)
         world->clock_repaired_ms = sim_wall_ms(world->sim);
+    if (llabs(ahead_ms) > TRUSTED_STEP_MS)
+        world->far_clock_repaired_ms = sim_wall_ms(world->sim);
     if (ahead_ms) { // a clock that was trusted has already dealt with the due times up to its reading
         state->clock_wrong_until_ms =
             sim_wall_ms(world->sim) + (ahead_ms <= TRUSTED_STEP_MS ? MAX_OF(ahead_ms, 0) : 0);
@@ -236,14 +238,19 @@ static bool has_moment_come(struct sim *sim, void *context)
 
 // Runs until just after one of the nodes (any, if 0) has drawn a ballot, cast a vote or started a command,
 // and returns that node.
-static struct sim_node *aim(struct voting_world *world, unsigned nodes)
+static struct sim_node *aim_at(struct voting_world *world, unsigned nodes, enum voting_moment moment)
 {
     struct sim *sim = world->sim;
-    world->awaited = (enum voting_moment)sim_between(sim, AT_BALLOT, AT_START);
+    world->awaited = moment;
     world->targets = nodes ? nodes : world->all;
     world->totals[VOTING_AIMED] += sim_run_until(sim, has_moment_come, world, AIM_MS);
     voting_advance(world, sim_random(sim, 2 * sim->net->max_ms));
     return sim->nodes[world->actor];
+}
+
+static struct sim_node *aim(struct voting_world *world, unsigned nodes)
+{
+    return aim_at(world, nodes, (enum voting_moment)sim_between(world->sim, AT_BALLOT, AT_START));
 }
 
 static void play_mixture(struct voting_world *world)
@@ -290,6 +297,17 @@ static void play_blackout(struct voting_world *world)
             reboot(world, world->sim->nodes[i]);
 }
 
+// Restores the disk of a node that has just started a command, and reboots all others. No record of the start
+// is left and no node is awaited, so only the votes on the other disks prevent a second start.
+static void play_erased_start(struct voting_world *world)
+{
+    struct sim_node *executor = aim_at(world, 0, AT_START);
+    restore(world, executor);
+    for (size_t i = 0; i < world->sim->node_count; i++)
+        if (i != executor->index)
+            reboot(world, world->sim->nodes[i]);
+}
+
 static void save_disks(struct voting_world *world)
 {
     if (voting_is_calm(world, RECOVERY_MS))
@@ -310,6 +328,8 @@ void voting_play_episode(struct voting_world *world)
         play_mixture(world);
     else if (sim_chance(sim, 700))
         play_side_change(world);
+    else if (sim_chance(sim, 500))
+        play_erased_start(world);
     else
         play_blackout(world);
     voting_advance(world, sim_chance(sim, 500) ? sim_random(sim, 10000) : sim_between(sim, 30000, 55000));

@@ -9,7 +9,7 @@
 //   before the run's date until 3 s after it asks. Then the run starts, whatever the other nodes do.
 // - Caught up: a run that may wait (an event, or --catch-up all) starts in the end. Exempt are runs whose
 //   votes were cast amid a fault or list change, that a seal, a low-water mark or a clock jump may have
-//   expired, that were skipped, or whose job was later paused or got a new schedule.
+//   expired, that were skipped, or that a later pause or new schedule left `missed`.
 //
 // None applies during a pause, while the poison-job guard holds the job back, or to a run whose schedule is
 // replaced in the 300 ms before it is due. Runs may be missed in a fleet that has lost the time.
@@ -148,12 +148,12 @@ static bool is_paused(const struct voting_world *world, const struct voting_netw
 }
 
 // Returns true if a run that goes first was active when this one became ready, or shortly afterwards. A
-// run is also active while its shards, or a retry on another node, wait for votes.
+// sharded run that has a vote may have begun, and is active while its other shards wait for theirs.
 static bool was_busy(const struct voting_job *job, const struct voting_occurrence *run)
 {
-    const bool is_remote = job->options.parts.count || job->options.retry_on == DEFINITION_RETRY_ON_OTHER;
     for (const struct voting_occurrence *other = job->runs; other < run; other++) {
-        if (is_remote && other->last_ballot_ms > other->ballot_ms + ROUND_MS &&
+        if (job->options.parts.count && other->vote_ms && other->vote_ms < run->ready_ms + PROMPT_MS &&
+            other->last_ballot_ms > other->ballot_ms + ROUND_MS &&
             other->last_ballot_ms + BALLOT_INTERVAL_MS > run->ready_ms)
             return true;
         if (other->ended_ms + BUSY_MARGIN_MS > run->ready_ms && other->started_ms < run->ready_ms + PROMPT_MS)
@@ -210,12 +210,17 @@ static bool must_catch_up(const struct voting_world *world, const struct voting_
     const bool may_be_too_old =
         world->vote_limit ||
         (world->list_count > 1 && world->lists[world->list_count - 1].settled_ms > run->date_ms);
-    if (!may_wait || MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms ||
-        voting_was_restored(world, run->origin, run->date_ms))
+    if (!may_wait || voting_was_restored(world, run->origin, run->date_ms))
         return false;
     if (run->status == LEDGER_SKIPPED || (run->was_too_old && may_be_too_old))
         return false;
-    if (!run->started_ms && run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
+    if (run->status == LEDGER_MISSED && MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
+        return false;
+    if ((run->status == LEDGER_MISSED || run->was_too_old) &&
+        run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
+        return false;
+    if ((run->status == LEDGER_BLOCKED || run->status == LEDGER_DENIED) &&
+        run->date_ms < world->far_clock_repaired_ms + VOTING_SETTLE_MS)
         return false;
     const int64_t from_ms = run->vote_ms - VOTING_SETTLE_MS, until_ms = run->vote_ms + ROUND_MS;
     return !run->vote_ms ||

@@ -84,11 +84,12 @@ struct voting_vote {
 struct voting_world {
     struct sim *sim;
     struct sim_witness witness;
-    unsigned all;              // all nodes
-    int64_t from_ms, until_ms; // jobs are triggered in this period
-    int64_t clock_repaired_ms; // the last time at which a clock was corrected
-    bool was_time_lost;        // half of the clocks were wrong together, one of them by hours
-    size_t vote_limit;         // votes that a voter has space for, or 0 for the real limit
+    unsigned all;                  // all nodes
+    int64_t from_ms, until_ms;     // jobs are triggered in this period
+    int64_t clock_repaired_ms;     // the last time at which a clock was corrected
+    int64_t far_clock_repaired_ms; // the same for a clock that was wrong by hours, which ends any wait
+    bool was_time_lost;            // half of the clocks were wrong together, one of them by hours
+    size_t vote_limit;             // votes that a voter has space for, or 0 for the real limit
     struct voting_job jobs[VOTING_JOB_COUNT];
     struct voting_node nodes[VOTING_NODE_COUNT_MAX];
     struct voting_list lists[VOTING_LIST_COUNT_MAX];
