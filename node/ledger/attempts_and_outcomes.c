@@ -512,6 +512,17 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
     table->count = kept.count;
 }
 
+// Frees the unused part of a table that is less than a quarter full. A catch-up passes a job's whole history
+// through the table, which would otherwise keep that size.
+static void shrink(struct attempt_table *table)
+{
+    const size_t wanted = 2 * (table->count + 1);
+    if (table->capacity <= 2 * wanted)
+        return;
+    table->items = base_resize(table->items, wanted, sizeof *table->items);
+    table->capacity = wanted;
+}
+
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
     size_t settled = 0, kept = 0;
@@ -533,6 +544,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
     }
     assert(kept >= MIN_OF(keep, table->count));
     table->count = kept;
+    shrink(table);
 }
 
 static bool is_evictable(const struct attempt_table *table, const struct attempts_row *due,

@@ -71,6 +71,7 @@ void memory_tick(uint64_t now_ms)
     if (now_ms < release_ms)
         return;
     release_ms = now_ms + RELEASE_PERIOD_MS;
+    memory_trim();
     release_stack();
     (void)dl_iterate_phdr(release_code, NULL);
 }

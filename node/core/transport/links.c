@@ -153,7 +153,7 @@ void links_write(struct net *net, struct link *link)
         link->unread_size += output->size;
         outbox_stream(&net->self->outbox, EFFECT_STREAM_SEND, link->id, NULL, buffer_view(output));
     }
-    buffer_clear(output);
+    buffer_deinit(output); // a busy link never closes, and would keep the memory of its largest frame
 }
 
 static size_t backlog_size(const struct net *net, const struct link *link)

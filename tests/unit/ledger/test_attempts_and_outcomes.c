@@ -135,6 +135,22 @@ static void skip_record_closes_claims_in_its_range(void **state)
     attempts_deinit(&known);
 }
 
+static void eviction_frees_the_memory_of_a_long_history(void **state)
+{
+    (void)state;
+    struct attempt_table known = {0};
+    for (int64_t due_ms = 0; due_ms < 2000000; due_ms += 1000) {
+        struct ledger_claim claim = claim_of(&anna, due_ms, 1);
+        struct ledger_result result = result_of(&claim, LEDGER_OK);
+        attempts_result(&known, &result, &anna);
+    }
+    assert_int_equal(known.count, 2000);
+    attempts_evict(&known, 3000000, 64);
+    assert_in_range(known.capacity, 64, 4 * 64);
+    assert_int_equal(due_at(&known, 1999000)->status, LEDGER_OK);
+    attempts_deinit(&known);
+}
+
 static void open_due_times_are_never_forgotten(void **state)
 {
     (void)state;
@@ -325,6 +341,7 @@ int main(void)
         cmocka_unit_test(status_never_regresses),
         cmocka_unit_test(higher_epoch_wins_between_two_open_claims),
         cmocka_unit_test(skip_record_closes_claims_in_its_range),
+        cmocka_unit_test(eviction_frees_the_memory_of_a_long_history),
         cmocka_unit_test(open_due_times_are_never_forgotten),
         cmocka_unit_test(entry_with_end_time_from_a_slow_clock_is_not_expired),
         cmocka_unit_test(ranges_merge_the_same_in_any_order),

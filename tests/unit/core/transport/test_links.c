@@ -64,6 +64,18 @@ static void most_recently_active_link_is_used(void **state)
     assert_ptr_equal(links_find_node(&core->net, &other), links[0]);
 }
 
+static void link_keeps_no_memory_for_written_output(void **state)
+{
+    (void)state;
+    static uint8_t frame[60000];
+    struct link *link = links_add(&core->net, 2, false);
+    link->is_connected = true;
+    buffer_add(stream_output(&link->stream), frame, sizeof frame);
+    links_write(&core->net, link);
+    assert_non_null(support_core_next(core, EFFECT_STREAM_SEND));
+    assert_int_equal(stream_output(&link->stream)->capacity, 0);
+}
+
 static void idle_link_is_closed(void **state)
 {
     (void)state;
@@ -180,6 +192,7 @@ int main(void)
         SUPPORT_CORE_TEST(messages_are_queued_on_one_link),
         SUPPORT_CORE_TEST(full_queue_is_dropped),
         SUPPORT_CORE_TEST(most_recently_active_link_is_used),
+        SUPPORT_CORE_TEST(link_keeps_no_memory_for_written_output),
         SUPPORT_CORE_TEST(idle_link_is_closed),
         SUPPORT_CORE_TEST(relayed_link_uses_another_live_node),
         SUPPORT_CORE_TEST(more_relays_are_tried_in_each_round),
