@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "proto/record/secret_record.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -118,8 +119,8 @@ static int read_request(struct bytes body, struct arena *arena, struct table_rec
     return 0;
 }
 
-int table_record_read(const struct envelope *envelope, struct arena *arena,
-                      struct table_record_fields *ret_fields)
+static int read_fields(const struct envelope *envelope, struct arena *arena,
+                       struct table_record_fields *ret_fields)
 {
     *ret_fields = (struct table_record_fields){0};
     switch (envelope->kind) {
@@ -136,6 +137,18 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
     default:
         return TABLE_RECORD_WRONG_KIND;
     }
+}
+
+int table_record_read(const struct envelope *envelope, struct arena *arena,
+                      struct table_record_fields *ret_fields)
+{
+    const int outcome = read_fields(envelope, arena, ret_fields);
+    if (outcome || ret_fields->is_secret || !transient_is_job(ret_fields->name))
+        return outcome;
+    ret_fields->expires_ms = transient_expires_ms(ret_fields->name);
+    return ret_fields->expires_ms - stamp_wall_ms(ret_fields->stamp) > TRANSIENT_LIFE_MS_MAX
+               ? TABLE_RECORD_MALFORMED
+               : 0;
 }
 
 struct permission_request table_record_request(const struct table_record_fields *fields)

@@ -7,6 +7,7 @@
 #include "proto/record/definition.pb-c.h"
 #include "proto/record/features.h"
 #include "proto/record/step_values.h"
+#include "proto/record/transient_job.h"
 
 _Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -233,6 +234,8 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, name_is_user(bytes_of_text(definition->user)));
     codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
     codec_check(codec, definition->incarnation % 2 == 1);
+    // Listings hide a transient job, so it must not be able to start without a run request.
+    codec_check(codec, !definition->trigger_count || !transient_is_job(definition->name));
     for (size_t i = 0; i < definition->need_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
     for (size_t i = 0; i < definition->not_node_count; i++)

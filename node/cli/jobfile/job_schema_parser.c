@@ -10,6 +10,7 @@
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
 #include "node/ledger/guarantee.h"
+#include "proto/record/transient_job.h"
 
 enum { KEY_COUNT_MAX = 96 };
 
@@ -237,6 +238,11 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
                                   .triggers = triggers};
     if (!job_value_is(&reading.value, map, JOB_FILE_MAP, "a map of keys"))
         return false;
+    if (transient_is_job(job->definition.name))
+        return job_reading_fail(&reading, map,
+                                "names like %s are reserved for `exec` and `submit`, whose jobs cannot be "
+                                "edited; choose another name",
+                                job->definition.name);
     arena->ceiling = SIZE_MAX;
     job->definition.triggers = triggers;
     set_default_zone(&reading);

@@ -19,6 +19,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 
@@ -368,6 +369,11 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
 void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
                       struct health_check *ret)
 {
+    // The operator who started a transient job sees its outcome, and no later run could clear a failure.
+    if (transient_is_job(job->name)) {
+        *ret = (struct health_check){.summary.state = HEALTH_UNKNOWN};
+        return;
+    }
     check_job(schedule, job, audience, ret);
     if (!job->spec.is_per_node || job->spec.is_paused || audience == HEALTH_FOR_ALERTS)
         return;

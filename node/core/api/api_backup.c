@@ -9,14 +9,15 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 // Sends the client all records of the job table that are still in effect. Run requests are left out, because
-// they would run again after a restore.
+// they would run again after a restore, and so are transient jobs.
 static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            if (record->is_live && record->kind != TABLE_RECORD_RUN_REQUEST)
+            if (record->is_live && (job->is_secret || !transient_is_job(table_job_get_key(job).name)))
                 api_reply_record(api, client, table_record_bytes(record));
     answer_last(api->answers, client, 0, "%s", "");
 }

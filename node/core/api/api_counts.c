@@ -11,6 +11,7 @@
 #include "node/core/query/query_window.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -51,6 +52,14 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
     (void)query_window_add(api->ingest, answer, &share->node, MESSAGE_QUERY_COUNTS, buffer_view(&body));
 }
 
+static const struct table_job *next_counted(const struct api *api, const struct table_job *row)
+{
+    do
+        row = table_next_job(&api->self->table, row);
+    while (row && transient_is_job(table_job_get_key(row).name));
+    return row;
+}
+
 void api_counts_more(struct api *api, struct answer *answer)
 {
     AUTO_FREE struct share *shares = base_alloc(RUN_COUNTER_JOB_COUNT_MAX, sizeof *shares);
@@ -58,9 +67,7 @@ void api_counts_more(struct api *api, struct answer *answer)
     const bool may_continue =
         (row || !answer->searched[0]) && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
     size_t count = 0;
-    for (size_t i = 0;
-         may_continue && i < RUN_COUNTER_JOB_COUNT_MAX && (row = table_next_job(&api->self->table, row));
-         i++) {
+    for (size_t i = 0; may_continue && i < RUN_COUNTER_JOB_COUNT_MAX && (row = next_counted(api, row)); i++) {
         name_join_job(row->names, row->names + row->name_offset, answer->searched);
         const struct node_id node = choose_counter(api, answer, answer->searched);
         struct share *share = FIND_BY(shares, count, node, &node);
@@ -81,7 +88,7 @@ void api_counts(struct api *api, uint64_t client, const struct control_request *
 {
     struct answer *answer = answer_new(api->answers, client, request);
     struct control_reply total = {.kind = CONTROL_REPLY_TALLY};
-    for (const struct table_job *row = NULL; (row = table_next_job(&api->self->table, row));)
+    for (const struct table_job *row = NULL; (row = next_counted(api, row));)
         total.is.tally.job_count++;
     answer_reply(api->answers, client, &total);
     answer->since_ms = request->since_ms;

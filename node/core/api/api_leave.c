@@ -14,6 +14,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 enum {
     ANSWER_DRAIN_POLL_MS = 100,
@@ -72,7 +73,8 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     for (size_t i = 0; i < api->jobs->count; i++)
-        kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
+        kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER &&
+                !transient_is_job(api->jobs->items[i]->name);
     if (kept)
         answer_close(api->answers, answer, 0,
                      "drained; %zu job%s here because no other node is eligible to run %s", kept,

@@ -10,6 +10,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -176,7 +177,7 @@ static bool scan_jobs(struct step *step, uint64_t budget)
     size_t at = jobs_count_up_to(jobs, step->list->last);
     for (; at < jobs->count && *scores < budget && !awaits_last_run(step);
          at++, *scores += OWNER_JOB_SCORES) {
-        if (!jobs->items[at]->row)
+        if (!jobs->items[at]->row || transient_is_job(jobs->items[at]->name))
             continue;
         step->list->tally.job_count++;
         (step->answer->kind == CONTROL_OWNER ? filter_successor : filter_job)(step, jobs->items[at]);

@@ -13,6 +13,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -270,7 +271,7 @@ static bool list_jobs(struct api *api, struct answer *answer)
 {
     size_t at = jobs_count_up_to(api->jobs, answer->job);
     for (size_t end = MIN_OF(at + STEP_REPLY_COUNT, api->jobs->count); at < end; at++)
-        if (api->jobs->items[at]->row)
+        if (api->jobs->items[at]->row && !transient_is_job(api->jobs->items[at]->name))
             reply_job_status(api, answer, api->jobs->items[at]);
     if (at < api->jobs->count)
         snprintf(answer->job, sizeof answer->job, "%s", api->jobs->items[at - 1]->name);

@@ -17,6 +17,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 
@@ -26,9 +27,11 @@ static void count_jobs(const struct api *api, struct control_status *status)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        status->jobs += job->row != NULL;
-        status->jobs_paused += job->spec.is_paused;
-        status->jobs_owned += job->ownership.role == OWNER_STATE_OWNER;
+        if (job->row && !transient_is_job(job->name)) {
+            status->jobs++;
+            status->jobs_paused += job->spec.is_paused;
+            status->jobs_owned += job->ownership.role == OWNER_STATE_OWNER;
+        }
         for (size_t k = 0; k < job->pending.count; k++)
             status->queued += job->pending.items[k].cause == FRAME_QUEUED || job->pending.items[k].entry;
     }

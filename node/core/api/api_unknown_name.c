@@ -7,12 +7,13 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "proto/base/typo_suggestion.h"
+#include "proto/record/transient_job.h"
 
 void api_no_such_job(struct api *api, uint64_t client, const char *name)
 {
     struct typo typo = {.typed = name_short_job(name)};
     for (size_t i = 0; i < api->jobs->count; i++)
-        if (api->jobs->items[i]->row)
+        if (api->jobs->items[i]->row && !transient_is_job(api->jobs->items[i]->name))
             typo_offer(&typo, name_short_job(api->jobs->items[i]->name));
     answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
                 typo_hint(&typo, "`katydid jobs` lists all jobs").text);

@@ -27,6 +27,7 @@
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -223,7 +224,8 @@ static void find_expiring(const struct api *api, const struct authority_log_oper
     if (left_ms < 0 || left_ms > EXPIRY_WARNING_MS)
         return;
     for (size_t k = 0; k < api->jobs->count; k++)
-        jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
+        jobs += api->jobs->items[k]->row && !transient_is_job(api->jobs->items[k]->name) &&
+                node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
     if (jobs)
         add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
                     reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
@@ -388,8 +390,9 @@ static struct reason describe_unanswered(const struct api *api, const struct nod
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         const char *name = name_short_job(job->name);
-        if (!job->row || !(job->spec.is_per_node ? jobs_runs_on(api->jobs, job, id)
-                                                 : owner && owner_is(api->jobs, job, owner)))
+        if (!job->row || transient_is_job(name) ||
+            !(job->spec.is_per_node ? jobs_runs_on(api->jobs, job, id)
+                                    : owner && owner_is(api->jobs, job, owner)))
             continue;
         size_t used = strlen(names);
         if (!more && (!used || used + 2 + strlen(name) < sizeof names))
@@ -488,7 +491,8 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct found *
     size_t count = 0, capacity = 0;
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (!job->row || (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
+        if (!job->row || transient_is_job(job->name) ||
+            (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
             continue;
         const struct api_job_state state = api_job_state(api, job, query);
         const enum health_state health = state.health.summary.state;
@@ -512,7 +516,8 @@ static void find_missing_features(const struct api *api, struct found *found)
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         bool is_for_all = job->spec.is_per_node || job->spec.fanout_kind == SPREAD_ROLLING;
-        if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem)
+        if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem ||
+            transient_is_job(job->name))
             continue;
         const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
         for (const struct directory_node *node = NULL;
@@ -555,7 +560,8 @@ static void find_missing_secrets(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem)
+        if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem ||
+            transient_is_job(job->name))
             continue;
         const struct definition *definition = jobs_definition(api->jobs, job);
         struct reason problem = {0};

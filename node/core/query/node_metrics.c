@@ -13,6 +13,7 @@
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -65,7 +66,8 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
     voter_view_get(ingest->fleet, &view);
     fleet_count_members(ingest->fleet, &status);
     for (size_t i = 0; i < ingest->jobs->count; i++)
-        owned_count += ingest->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
+        owned_count += ingest->jobs->items[i]->ownership.role == OWNER_STATE_OWNER &&
+                       !transient_is_job(ingest->jobs->items[i]->name);
     return (struct control_metrics){.up_ms = self->now_ms - self->booted_ms,
                                     .accepts_work = fleet_takes_work(ingest->fleet),
                                     .clock_trusted = clock_is_trusted(self),

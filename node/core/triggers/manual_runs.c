@@ -20,6 +20,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/record/change_records.h"
 #include "proto/record/ledger_records.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -120,7 +121,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     struct job *job = jobs_find(schedule->jobs, name);
     if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request) ||
         request->not_after_ms < schedule->self->wall_ms ||
-        stamp_wall_ms(request->stamp) + MAX_AGE_MS < schedule->self->wall_ms)
+        (stamp_wall_ms(request->stamp) + MAX_AGE_MS < schedule->self->wall_ms && !transient_is_job(name)))
         return;
     if (request->action == RUN_REQUEST_CANCEL) {
         const struct run_id *run = run_id_equal(&request->run, &(struct run_id){{0}}) ? NULL : &request->run;

@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 
 #include "node/calendar/join_window.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -24,7 +25,7 @@ bool upstream_is_hook(const struct definition *definition)
 
 bool upstream_matches(const char *pattern, const char *job, bool is_hook)
 {
-    return name_glob(pattern, job) && !(is_hook && is_wildcard(pattern));
+    return name_glob(pattern, job) && !(is_hook && is_wildcard(pattern)) && !transient_is_job(job);
 }
 
 bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,

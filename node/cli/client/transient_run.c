@@ -1,0 +1,77 @@
+#include "node/cli/client/transient_run.h"
+
+#include <stdio.h>
+
+#include "crdt/scope_match.h"
+#include "node/cli/client/directory_location.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/jobfile/add_options.h"
+#include "node/cli/output/print.h"
+#include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/voter_advice.h"
+#include "node/os/clock.h"
+#include "proto/record/change_records.h"
+
+int transient_run_read(const struct command_line *line, const char *namespace_name,
+                       const struct job_file_node *map, struct arena *arena,
+                       struct definition *ret_definition)
+{
+    const struct job_schema_context context = {
+        .user = location_user(),
+        .user_hint = "when running as root, specify the command's user: --user NAME, or --user root",
+        .now_ms = line->typed_ms,
+    };
+    struct job_schema_job job = {0};
+    struct job_file_error error;
+    if (!name_is_valid(bytes_of_text(namespace_name)))
+        return print_usage("`%.70s` is not a valid namespace; use letters, digits and . _ -", namespace_name);
+    snprintf(job.definition.namespace_name, NAME_SIZE, "%s", namespace_name);
+    // A placeholder of the greatest length, because the parser checks the size of the record.
+    snprintf(job.definition.name, NAME_SIZE, "%0*d", LIMIT_NAME_SIZE_MAX, 0);
+    if (!job_schema_read(map, &context, arena, &job, &error))
+        return add_options_print_error(&error);
+    *ret_definition = job.definition;
+    snprintf(ret_definition->name, NAME_SIZE, "%s", line->command->name); // for messages
+    return COMMAND_DONE;
+}
+
+int transient_run_fit(struct session *session, struct definition *definition, struct arena *arena)
+{
+    RETURN_IF_ERROR(sign_fit_definition(&session->signer, definition, arena));
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
+    RETURN_IF_ERROR(nodes_fit_pin(session, definition));
+    RETURN_IF_ERROR(voter_advice_check_job(session, definition));
+    return demand_check(session, definition);
+}
+
+static struct record_id sign_request(struct session *session, const char *job, enum run_request_action action,
+                                     uint64_t within_ms)
+{
+    struct run_request request = {.action = action, .incarnation = 1, .not_before_ms = clock_wall_ms()};
+    if (!name_split_job(job, request.namespace_name, request.name))
+        assert(false);
+    request.not_after_ms = request.not_before_ms + (int64_t)within_ms;
+    request.stamp = sign_stamp(&session->signer);
+    clock_entropy(request.random, sizeof request.random);
+    return sign_run_request(&session->signer, &request, session_add(session));
+}
+
+struct record_id transient_run_sign(struct session *session, struct definition *definition,
+                                    const char *prefix, struct transient_span span)
+{
+    char job[NAME_JOB_SIZE];
+    uint32_t random;
+    clock_entropy(&random, sizeof random);
+    transient_name(prefix, random,
+                   clock_wall_ms() + (int64_t)(span.within_ms + span.run_ms) + TRANSIENT_KEEP_MS,
+                   definition->name);
+    name_join_job(definition->namespace_name, definition->name, job);
+    job_change_set_first(definition, 1, sign_stamp(&session->signer));
+    sign_definition(&session->signer, definition, session_add(session));
+    return sign_request(session, job, RUN_REQUEST_RUN, span.within_ms);
+}
+
+void transient_run_cancel(struct session *session, const char *job)
+{
+    sign_request(session, job, RUN_REQUEST_CANCEL, TRANSIENT_SPAN_MS_MAX);
+}
