@@ -22,7 +22,8 @@ struct command_group {
     size_t count;
 };
 
-extern const struct command_group command_fleet, command_jobs, command_history, command_program;
+extern const struct command_group command_fleet, command_jobs, command_batches, command_history,
+    command_program;
 
 #define COMMAND_PATTERNS                                                                                     \
     "JOB may be a pattern with * and ?, such as 'backup-*', 'lab/*' or '*/*'; quote it for the shell."

@@ -39,6 +39,7 @@ static const struct command_option LOGS[] = {
     {"failed", NULL, .help = "print the last run that did not succeed, and only its tasks that did not"},
     {"grep", "PATTERN",
      .help = "print only the lines that match, as `grep -E` does; exit with 1 if none does"},
+    {"task", "N", .help = "the name is that of a batch: print the arguments and the output of this task"},
     {"raw", NULL, .help = "print the bytes unchanged, including terminal control sequences"},
 };
 

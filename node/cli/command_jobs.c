@@ -58,7 +58,14 @@ static const struct command_option RESUME[] = {PRINT_RECORDS};
 static const struct command_option GRAPH[] = {
     {"dot", NULL, .help = "print the graph in the language of Graphviz"}};
 
+static const struct command_option CANCEL[] = {
+    {"batch", NULL, .help = "the name is that of a batch: cancel all its unfinished tasks"},
+};
+
 static const struct command_option RETRY[] = {
+    {"failed", NULL,
+     .help =
+         "the name is that of a batch: repeat its tasks that ended without success, by default within 3d"},
     {"wait", NULL, .help = "wait for the run to finish; exit with 0 only if it succeeded"},
     {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
     {"on", "NODE", .help = "for a job with --spread all: repeat only the task of this node"},
@@ -166,7 +173,7 @@ static const struct command COMMANDS[] = {
                        "arguments and "
                        "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
     COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
-            .example = "cancel 41aa"),
+            .example = "cancel 41aa", COMMAND_OPTIONS(CANCEL)),
 };
 
 const struct command_group command_jobs = {"Jobs", COMMANDS, COUNT_OF(COMMANDS)};

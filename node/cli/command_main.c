@@ -9,8 +9,8 @@
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/watch/watch_and_debounce.h"
 
-static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_history,
-                                                     &command_program};
+static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_batches,
+                                                     &command_history, &command_program};
 const struct command_table command_table = {GROUPS, COUNT_OF(GROUPS)};
 
 // Flushes stdout and turns a write error, such as a full disk or a closed pipe, into a failure status.

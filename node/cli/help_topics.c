@@ -80,6 +80,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
      .heading = "Set for some runs"},
     {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},
+    {"KATYDID_BATCH", .help = "with `katydid submit`: the name of the batch"},
+    {"KATYDID_TASK", .help = "with `katydid submit`: the number of this task, starting at 1"},
     {"KATYDID_FENCE",
      .help = "with --at-most-once: the fencing token, a number that is higher for a later run or attempt"},
     {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},

@@ -5,9 +5,10 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/local/control_protocol.pb-c.h"
 #include "proto/local/metrics_counters.h"
+#include "proto/record/task_list.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_COUNTS),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_BATCHES),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -32,6 +33,9 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(44, struct control_request, replicas),
     CODEC_INSTANT(70, struct control_request, until_ms),
     CODEC_ANY(60, struct control_request, without_jobs),
+    CODEC_ANY(620, struct control_request, tasks),
+    CODEC_ANY(621, struct control_request, chunks),
+    CODEC_ANY(622, struct control_request, task),
     CODEC_ANY(280, struct control_request, owner_only),
     CODEC_ANY(290, struct control_request, folds_last),
     CODEC_ANY(465, struct control_request, with_spent),
@@ -298,6 +302,43 @@ static const struct codec_field OWNER_FIELDS[] = {
     CODEC_ANY(40, struct control_owner, is_per_node),
 };
 
+static const struct codec_field BATCH_FIELDS[] = {
+    CODEC_JOB_TEXT(1, struct control_batch, batch),
+    CODEC_TEXT(2, struct control_batch, command, LIMIT_TEXT_SIZE_MAX),
+    CODEC_NUMBER(3, struct control_batch, status, 0, LEDGER_OK),
+    CODEC_ANY(4, struct control_batch, task_count),
+    CODEC_ANY(5, struct control_batch, ok_count),
+    CODEC_ANY(6, struct control_batch, failed_count),
+    CODEC_ANY(7, struct control_batch, unrun_count),
+    CODEC_ANY(8, struct control_batch, running_count),
+    CODEC_ANY(9, struct control_batch, waiting_count),
+    CODEC_ANY(10, struct control_batch, missing_count),
+    CODEC_INSTANT(11, struct control_batch, submitted_ms),
+    CODEC_INSTANT(12, struct control_batch, started_ms),
+    CODEC_INSTANT(13, struct control_batch, ended_ms),
+    CODEC_INSTANT(14, struct control_batch, predicted_end_ms),
+    CODEC_INSTANT(15, struct control_batch, expires_ms),
+};
+
+static const struct codec_field BATCH_TASK_FIELDS[] = {
+    CODEC_JOB_TEXT(1, struct control_batch_task, batch),
+    CODEC_JOB_TEXT(2, struct control_batch_task, job),
+    CODEC_ANY(3, struct control_batch_task, number),
+    CODEC_ANY(4, struct control_batch_task, priority),
+    CODEC_TEXTS(5, struct control_batch_task, arguments, argument_count, TASK_LIST_ARGUMENT_COUNT_MAX,
+                TASK_LIST_ARGUMENTS_SIZE_MAX),
+    CODEC_SPAN(6, struct control_batch_task, length_ms),
+    RESOURCES_ROW(7, struct control_batch_task, demand),
+    CODEC_NUMBER(8, struct control_batch_task, status, 0, LEDGER_OK),
+    CODEC_REASON(9, struct control_batch_task, reason),
+    CODEC_ANY(10, struct control_batch_task, attempt),
+    CODEC_ID_OR_ZERO(11, struct control_batch_task, run),
+    CODEC_TEXT(12, struct control_batch_task, node, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(13, struct control_batch_task, exit_code),
+    CODEC_INSTANT(14, struct control_batch_task, started_ms),
+    CODEC_INSTANT(15, struct control_batch_task, ended_ms),
+};
+
 static const struct codec_field TALLY_FIELDS[] = {
     CODEC_ANY(1, struct control_tally, job_count),
     CODEC_ANY(2, struct control_tally, match_count),
@@ -444,6 +485,8 @@ static const struct {
     [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
     [CONTROL_REPLY_QUEUE_ENTRY] =
         PART(queue_entry, QUEUE_ENTRY_FIELDS, struct control_queue_entry, NULL, NULL),
+    [CONTROL_REPLY_BATCH] = PART(batch, BATCH_FIELDS, struct control_batch, NULL, NULL),
+    [CONTROL_REPLY_BATCH_TASK] = PART(batch_task, BATCH_TASK_FIELDS, struct control_batch_task, NULL, NULL),
     [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
     [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
     [CONTROL_REPLY_METRICS] = PART(metrics, METRICS_FIELDS, struct control_metrics, NULL, NULL),
@@ -541,6 +584,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_QUEUE:
     case CONTROL_METRICS:
     case CONTROL_COUNTS:
+    case CONTROL_BATCHES:
     case CONTROL_PREFLIGHT:
     case CONTROL_WATCH:
     case CONTROL_EVENT_LOG:

@@ -91,6 +91,10 @@ enum control_request_kind {
     // Counts the runs since since_ms by outcome. Sends any number of reply.tally, which the client adds up.
     // With `failed`, they also name the jobs that had a run that did not go as planned.
     CONTROL_COUNTS,
+    // Sends one reply.batch for each batch, or for the one named in `job`. Before it comes a reply.batch_task
+    // for each task that `tasks`, `failed` or `task` selects. With `chunks`, sends only a reply.job with the
+    // signed definition of each chunk.
+    CONTROL_BATCHES,
 };
 
 // Returns true if users in the Unix group given by the agent's --group option may make this request. They may
@@ -114,6 +118,8 @@ struct control_request {
     const char *search, *node, *after; // may be NULL
     bool conflicts, paused, replicas;
     bool without_jobs;
+    bool tasks, chunks;
+    uint32_t task;
     bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
     bool with_spent; // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
     bool folds_last; // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
@@ -499,6 +505,33 @@ struct control_job_health {
     enum ledger_status last_failure;
 };
 
+struct control_batch {   // the progress of a batch (proto/record/task_list.h)
+    const char *batch;   // "namespace/name"
+    const char *command; // of its latest submission, as text that may be truncated
+    enum ledger_status status;
+    uint32_t task_count; // the sum of the next six fields
+    uint32_t ok_count, failed_count, unrun_count, running_count, waiting_count;
+    uint32_t missing_count; // submitted, but not received by this node
+    int64_t submitted_ms, started_ms, ended_ms, predicted_end_ms, expires_ms;
+};
+
+struct control_batch_task {
+    const char *batch;
+    const char *job; // the chunk that holds the task
+    uint32_t number, priority;
+    const char *const *arguments;
+    size_t argument_count;
+    uint64_t length_ms;
+    struct resources demand;
+    enum ledger_status status; // LEDGER_OPEN until no retry follows
+    const char *reason;
+    uint32_t attempt; // 0 if the task was never given to a node; the fields below are then unset
+    struct run_id run;
+    const char *node;
+    int32_t exit_code;
+    int64_t started_ms, ended_ms;
+};
+
 enum control_reply_kind {
     CONTROL_REPLY_END = 1, // a reply without a payload; only `last`, `exit_status` and `text` are set
     CONTROL_REPLY_STATUS,
@@ -517,8 +550,10 @@ enum control_reply_kind {
     CONTROL_REPLY_WATCH,
     CONTROL_REPLY_METRICS,
     CONTROL_REPLY_HEALTH,
+    CONTROL_REPLY_BATCH,
+    CONTROL_REPLY_BATCH_TASK,
 };
-enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_HEALTH };
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_BATCH_TASK };
 
 struct control_reply {
     enum control_reply_kind kind;
@@ -550,6 +585,8 @@ struct control_reply {
         struct control_watch watch;
         struct control_metrics metrics;
         struct control_job_health health;
+        struct control_batch batch;
+        struct control_batch_task batch_task;
     } is;
 };
 

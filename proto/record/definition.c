@@ -247,6 +247,8 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
     codec_check(codec, spread_is_valid(&definition->fanout));
+    codec_check(codec,
+                task_list_is_valid(&definition->batch, &definition->fanout, definition_priority(definition)));
     codec_check(codec, !definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ONE);
     definition_check_environment(codec, definition);
 }
@@ -324,13 +326,20 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(80, struct definition, retry_is_linear),
     CODEC_SPAN(81, struct definition, retry_jitter_ms),
     CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
-    CODEC_NUMBER(100, struct definition, fanout.kind, 0, SPREAD_ROLLING),
+    CODEC_NUMBER(100, struct definition, fanout.kind, 0, SPREAD_TASKS),
     CODEC_NUMBER(101, struct definition, fanout.count, 0, SPREAD_COUNT_MAX),
     CODEC_NUMBER(102, struct definition, fanout.canary_count, 0, SPREAD_COUNT_MAX),
     CODEC_NUMBER(103, struct definition, fanout.batch_count, 0, SPREAD_COUNT_MAX),
     CODEC_NUMBER(104, struct definition, fanout.batch_percent, 0, 100),
     CODEC_SPAN(105, struct definition, fanout.wait_ms),
     CODEC_NUMBER(106, struct definition, fanout.failed_percent, 0, 100),
+    CODEC_NAME_OR_EMPTY(620, struct definition, batch.name),
+    CODEC_ANY(621, struct definition, batch.submission),
+    CODEC_NUMBER(622, struct definition, batch.round, 0, INT32_MAX),
+    CODEC_NUMBER(623, struct definition, batch.total_count, 0, TASK_LIST_BATCH_COUNT_MAX),
+    CODEC_INSTANT(624, struct definition, batch.submitted_ms),
+    CODEC_PARTS(625, struct definition, batch.items, batch.count, SPREAD_COUNT_MAX, struct task_list_item,
+                &task_list_item_record),
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,

@@ -11,6 +11,7 @@
 #include "proto/record/definition_options.h"
 #include "proto/record/resources.h"
 #include "proto/record/spread_settings.h"
+#include "proto/record/task_list.h"
 
 enum definition_trigger_kind {
     DEFINITION_CRON = 1,
@@ -228,7 +229,8 @@ struct definition {
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct spread fanout; // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct spread fanout;   // how a run is split into tasks; if set, `spread` is DEFINITION_SPREAD_ONE
+    struct task_list batch; // set if fanout.kind is SPREAD_TASKS
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;

@@ -8,6 +8,8 @@ bool spread_is_valid(const struct spread *spread)
                        spread->wait_ms || spread->failed_percent;
     if (spread->kind == SPREAD_ROLLING)
         return !spread->count && !(spread->batch_count && spread->batch_percent);
+    if (spread->kind == SPREAD_TASKS)
+        return !has_rolling && spread->count;
     return !has_rolling && (spread->kind == SPREAD_NONE ? !spread->count : spread->count >= 2);
 }
 

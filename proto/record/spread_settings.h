@@ -15,13 +15,14 @@ enum spread_kind {
     SPREAD_NODES,  // `spread: N`: each task on a different node
     SPREAD_SHARDS, // `spread: shards K`: K tasks, each on whichever node suits best; one node may get several
     SPREAD_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
+    SPREAD_TASKS,   // `katydid submit`: the tasks of a list (task_list.h), each started when a node has room
 };
 
 enum { SPREAD_COUNT_MAX = 256 };
 
 struct spread {
     enum spread_kind kind;
-    uint32_t count; // number of nodes or shards (at least 2), or 0 for other kinds
+    uint32_t count; // number of nodes or shards (at least 2) or of listed tasks, or 0 for other kinds
     // Only for rolling jobs:
     uint32_t canary_count;   // number of nodes that run first; any failure among them stops the rollout
     uint32_t batch_count;    // nodes per batch; 1 if this and batch_percent are both 0

@@ -25,6 +25,7 @@ WRITERS = {
     "trigger_fill_in": ["node/core/triggers/interval_fill_in.c"],
     "job": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "job.run_count": ["node/core/run/local_runs.c"],
+    "job.batch_results": ["node/core/api/api_batches.c"],
     "job.has_open_fanout": ["node/core/scheduler/fanout.c"],
     "job.is_sent_to_runner": ["node/core/scheduler/launch_request.c"],
     "job.suspension": ["node/core/scheduler/suspension_skips.c"],

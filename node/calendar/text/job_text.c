@@ -88,7 +88,9 @@ static void add_spread(const struct definition *definition, const char *separato
     const struct spread *parts = &definition->fanout;
     if (parts->count)
         buffer_add_format(out, "%s%u %s", separator, (unsigned)parts->count,
-                          parts->kind == SPREAD_SHARDS ? "shards" : "nodes");
+                          parts->kind == SPREAD_SHARDS  ? "shards"
+                          : parts->kind == SPREAD_TASKS ? "tasks"
+                                                        : "nodes");
     else if (parts->kind || definition->spread == DEFINITION_SPREAD_ALL)
         buffer_add_format(out, "%s%s", separator, parts->kind ? "rolling" : "all");
 }

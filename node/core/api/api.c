@@ -49,6 +49,7 @@ static const struct {
     [CONTROL_LEAVE] = {api_leave, NULL},
     [CONTROL_REJOIN] = {api_rejoin, NULL},
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
+    [CONTROL_BATCHES] = {api_batches, api_batches_done},
     [CONTROL_METRICS] = {api_metrics, NULL},
     [CONTROL_BACKUP] = {api_backup, NULL},
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},

@@ -154,6 +154,10 @@ void api_wait_done(struct api *api, struct answer *answer);
 void api_wait_poll(struct api *api, struct answer *answer);
 bool api_wait_on_change(struct api *api, struct bytes body); // MESSAGE_CAUSE_CHANGED; false if malformed
 
+// api_batches.c
+void api_batches(struct api *api, uint64_t client, const struct control_request *request);
+void api_batches_done(struct api *api, struct answer *answer); // the records of one chunk have arrived
+
 // api_counts.c
 void api_counts(struct api *api, uint64_t client, const struct control_request *request);
 void api_counts_more(struct api *api, struct answer *answer); // assigns the next jobs, or ends the request

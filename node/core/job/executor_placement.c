@@ -66,8 +66,10 @@ static bool hands_over(const struct jobs *jobs, const struct job *job)
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt)
 {
+    // The retry of a batch's task waits in the owner's queue until some node has room.
     return !job->spec.is_per_node &&
-           (jobs_is_task(job, &key->target) || placement_find_request(jobs, key) || hands_over(jobs, job) ||
+           ((jobs_is_task(job, &key->target) && job->spec.fanout_kind != SPREAD_TASKS) ||
+            placement_find_request(jobs, key) || hands_over(jobs, job) ||
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 

@@ -56,6 +56,7 @@ static void job_free(struct job *job)
     jobs_clear_problem(job);
     free(job->reported.problem);
     free(job->outcomes.skips.reason);
+    free(job->batch_results);
     free(job->outcomes.nodes);
     free(job->path_warning);
     free(job->vote_problem);

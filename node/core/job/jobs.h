@@ -337,6 +337,7 @@ struct job {
     struct open_occurrences *open; // owned; what may have run on other nodes, or NULL if nothing is in doubt
 
     struct job_outcomes outcomes;
+    struct batch_results *batch_results; // owned; cached outcomes of a finished chunk of a batch, or NULL
     struct job_reported reported;
     struct job_health health;
 };

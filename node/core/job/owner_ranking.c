@@ -74,6 +74,15 @@ bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const 
     return class_of(job, reach, node, jobs_reaches(reach, node->entry)) <= CLASS_LAST_ELIGIBLE;
 }
 
+// Returns the job's rendezvous key. The chunks of all batches of a namespace have the same one, so that a
+// single owner puts their tasks in order.
+static struct hash key_of(const struct job *job)
+{
+    return job->spec.fanout_kind == SPREAD_TASKS
+               ? hash_tagged("katydid-batches-1", bytes_of(job->name, strcspn(job->name, "/")))
+               : job_hash_of(job->name, job->incarnation);
+}
+
 struct ranking { // inputs shared by all candidates
     const struct job *job;
     struct jobs_reach reach;
@@ -162,7 +171,7 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct ranking ranking = ranking_of(jobs, job, without, without_count);
-    const struct hash key = job_hash_of(job->name, job->incarnation);
+    const struct hash key = key_of(job);
     struct first first = {0};
     for (size_t i = 0; i < view->count; i++) {
         const struct owner_view_node *node = &view->nodes[i];
@@ -191,7 +200,7 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct ranking ranking = ranking_of(jobs, job, NULL, 0);
-    const struct hash key = job_hash_of(job->name, job->incarnation);
+    const struct hash key = key_of(job);
     struct candidate own = {.class = CLASS_REPLICA};
     if (node) {
         own = candidate_of(&ranking, node);
@@ -240,7 +249,7 @@ bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_
 bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    const struct hash key = job_hash_of(job->name, job->incarnation);
+    const struct hash key = key_of(job);
     struct first first = {0};
     if (fleet_is_worker(jobs->fleet, id))
         return jobs_runs_on(jobs, job, id);

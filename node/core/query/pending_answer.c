@@ -43,6 +43,7 @@ static void answer_free(struct answer *answer)
         free(answer->list->owners);
     }
     free(answer->list);
+    free(answer->batches);
     free(answer);
 }
 

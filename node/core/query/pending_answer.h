@@ -196,7 +196,8 @@ struct answer {
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
     struct answer_metrics metrics;
-    struct answer_list *list; // owned; used by JOBS requests, and by OWNER requests without a job
+    struct answer_list *list;      // owned; used by JOBS requests, and by OWNER requests without a job
+    struct batch_listing *batches; // owned; used by BATCHES requests
     struct answer_last_run last_run;
     // The request for which this one looks up a last run, or NULL. Both have the same client, so a disconnect
     // ends both.

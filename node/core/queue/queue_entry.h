@@ -26,6 +26,7 @@ struct queue_params { // a run's scheduling parameters
     uint64_t length_ms;
     uint8_t priority; // 0 to 100; higher goes first
     bool is_guess;    // length_ms is a guess because the duration is unknown
+    bool is_stated;   // length_ms comes from the definition, not from earlier runs
     enum definition_preemptible preemptible;
     struct queue_quota quota; // as of the run's arrival; the lane has the current one
 };

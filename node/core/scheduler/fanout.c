@@ -54,9 +54,10 @@ static void claim_fanout(struct schedule *schedule, struct job *job, struct atte
 bool fanout_resume(struct schedule *schedule, struct job *job, const struct attempts_row *due,
                    uint32_t attempt)
 {
-    bool has_begun = node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
-                     (attempts_next_task(&job->attempts, &due->key, NULL) ||
-                      (job->spec.fanout_kind && attempts_last_ended(due)));
+    bool has_begun =
+        node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
+        (attempts_next_task(&job->attempts, &due->key, NULL) || job->spec.fanout_kind == SPREAD_TASKS ||
+         (job->spec.fanout_kind && attempts_last_ended(due)));
     if (has_begun)
         claim_fanout(schedule, job, due->key, attempt);
     return has_begun;
@@ -156,6 +157,10 @@ static void list_nodes(struct fanout *fanout)
 static void list_remaining(struct fanout *fanout)
 {
     fanout->count = fanout->rollout.tasks.count;
+    if (fanout->parts.kind == SPREAD_TASKS) { // task_backlog.h lists them
+        fanout->count = MAX_OF(fanout->count, fanout->parts.count);
+        return;
+    }
     if (fanout->parts.kind == SPREAD_ROLLING)
         list_nodes(fanout);
     for (uint32_t i = 1; i <= fanout->parts.count; i++) {
@@ -196,9 +201,9 @@ static struct run_outcome final_state(const struct fanout *fanout, enum ledger_s
 static struct reason explain_counts(const struct fanout *fanout)
 {
     const struct run_outcome run = final_state(fanout, LEDGER_SKIPPED);
-    return run_outcome_explain(&run, fanout->parts.kind == SPREAD_SHARDS ? "shards"
-                                     : fanout->parts.kind                ? "nodes"
-                                                                         : "tasks");
+    return run_outcome_explain(&run, fanout->parts.kind == SPREAD_SHARDS                        ? "shards"
+                                     : fanout->parts.kind && fanout->parts.kind != SPREAD_TASKS ? "nodes"
+                                                                                                : "tasks");
 }
 
 static void write_result(struct fanout *fanout, enum ledger_status status, const char *reason)
@@ -286,7 +291,7 @@ static bool is_superseded(const struct fanout *fanout)
 
 // Returns the wall time after which the run may start no more tasks, because the runner would reject them.
 // Any run has 23 h. A rollout lasts until its event expires, 23 h beyond its run request or until its
-// trigger's next due time.
+// trigger's next due time. A batch lasts as long as its run request.
 static int64_t deadline_ms(const struct fanout *fanout)
 {
     const struct self *self = fanout->schedule->self;
@@ -297,12 +302,14 @@ static int64_t deadline_ms(const struct fanout *fanout)
                              : attempts_last_ended(row_of(fanout)) ? attempts_first_claimed_ms(row_of(fanout))
                                                                    : self->wall_ms;
     int64_t until_ms = (has_time ? key->due_ms : begun_ms) + DEFINITION_WAIT_LIMIT_MS_MAX, next_ms;
-    if (fanout->parts.kind != SPREAD_ROLLING || !fanout->version)
-        return fanout->rollout.started_ms ? until_ms : INT64_MAX;
     const struct table_run_request *request =
         key->trigger == OCCURRENCE_RUN_REQUEST
             ? table_find_run_request(&self->table, &(struct record_id){key->cause})
             : NULL;
+    if (fanout->parts.kind == SPREAD_TASKS)
+        return request ? request->body.not_after_ms : until_ms;
+    if (fanout->parts.kind != SPREAD_ROLLING || !fanout->version)
+        return fanout->rollout.started_ms ? until_ms : INT64_MAX;
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);
     if (event)
         return event->expires_ms;
@@ -417,7 +424,10 @@ static void advance_rollout(struct fanout *fanout)
 static void step_fanout(struct fanout *fanout, bool is_cancelled)
 {
     const struct reason why = find_stop_reason(fanout);
-    bool has_more = fanout->rest_count && !why.packed[0] && !is_cancelled;
+    const bool has_rest = fanout->rest_count || fanout->count > fanout->rollout.tasks.count;
+    const bool may_start = !why.packed[0] && !is_cancelled, has_more = has_rest && may_start;
+    if (fanout->job->spec.fanout_kind == SPREAD_TASKS)
+        backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
     else if (fanout->rollout.tasks.open_count)
@@ -425,8 +435,7 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
     else if (!has_more)
-        end_fanout(fanout, status_of(fanout, LEDGER_MISSED),
-                   fanout->rest_count || !fanout->count ? why.packed : "");
+        end_fanout(fanout, status_of(fanout, LEDGER_MISSED), has_rest || !fanout->count ? why.packed : "");
     else if (!rollout_is_stopped(row_of(fanout), jobs_resumed_ms(fanout->job)) && !fanout->job->suspension)
         advance_rollout(fanout);
 }
@@ -480,7 +489,7 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
         fanout.version = version.definition;
     fanout.parts = parts_of(&fanout, current);
     bool is_cancelled = open_of(job, &key)->is_cancelled ||
-                        (fanout.rollout.started_ms &&
+                        ((fanout.rollout.started_ms || fanout.parts.kind == SPREAD_TASKS) &&
                          recovery_is_cancelled(schedule, job, row_of(&fanout), fanout.rollout.started_ms));
     if (is_cancelled)
         cancel_tasks(&fanout);

@@ -7,7 +7,8 @@
 // the result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use
 // that result.
 //
-// All tasks follow one version of the job (job/run_version.h).
+// All tasks follow one version of the job (job/run_version.h). The tasks of a batch are claimed one by one
+// (task_backlog.h).
 //
 // A new owner that finds tasks claims the fan-out run again and continues it, however late.
 #ifndef NODE_CORE_SCHEDULER_FANOUT_H

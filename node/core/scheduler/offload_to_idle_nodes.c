@@ -23,13 +23,14 @@ static bool is_offered(const struct remote_dispatch *remote, const struct job *j
 }
 
 // Offers a queued attempt to a node with a free slot. Jobs with start conditions are never offered, because
-// this node cannot tell whether the conditions are met on another node.
+// this node cannot tell whether the conditions are met on another node. The tasks of batches are moved by
+// task_backlog.c.
 static void offer_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct placement_request request = {.key = &pending->key, .is_offload = true};
     struct node_id node;
-    if (job->spec.is_per_node || !schedule_can_claim(schedule, job) ||
-        jobs_definition(schedule->jobs, job)->when.count ||
+    if (job->spec.is_per_node || job->spec.fanout_kind == SPREAD_TASKS ||
+        !schedule_can_claim(schedule, job) || jobs_definition(schedule->jobs, job)->when.count ||
         is_offered(&schedule->remote, job, &pending->key) ||
         !remote_dispatch_choose_executor(schedule, job, request, &node))
         return;

@@ -14,13 +14,16 @@
 
 // Adds a run queue entry for the job. If the run was started before the network process restarted, its job
 // may have been deleted since.
-static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job, int64_t due_ms)
+static struct queue_entry *add_entry(struct schedule *schedule, const struct job *job,
+                                     const struct attempts_key *key, int64_t due_ms)
 {
     static const struct definition none = {0};
     const struct definition *definition = job->row ? jobs_definition(schedule->jobs, job) : &none;
     const struct scope *scope = permission_find_scope(&schedule->self->authority, &job->spec.signer);
     struct queue_quota quota = {0};
-    uint32_t priority = definition_priority(definition);
+    const struct task_list_item *task = task_list_find(&definition->batch, spread_task_of(&key->target));
+    const uint64_t length_ms = task ? task->length_ms : definition->length_ms;
+    uint32_t priority = task ? task->priority : definition_priority(definition);
     if (scope && scope_limits_jobs(scope))
         quota = (struct queue_quota){.is_limited = true, .signer = job->spec.signer, .slots = scope->slots};
     if (scope && !scope_has_priority(scope, priority))
@@ -30,14 +33,15 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
     const bool is_channel = definition_channel_name(job->name) && !definition->demand.count && !quota.slots;
     const struct resources demand = is_channel ? (struct resources){&no_slot, 1} : definition->demand;
-    bool is_guess = !definition->length_ms && !job->outcomes.estimate.ended_ms;
+    bool is_guess = !length_ms && !job->outcomes.estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
     const struct queue_params params = {
         .due_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
-        .length_ms = definition->length_ms ? definition->length_ms : estimate_ms,
+        .length_ms = length_ms ? length_ms : estimate_ms,
         .priority = (uint8_t)priority,
         .quota = quota,
         .is_guess = is_guess,
+        .is_stated = length_ms != 0,
         .preemptible = is_channel ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
     return queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);
 }
@@ -45,7 +49,7 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     assert(!pending->entry && owner_state_may_start(&job->ownership));
-    jobs_enter_queue(job, pending, add_entry(schedule, job, pending->start_ms));
+    jobs_enter_queue(job, pending, add_entry(schedule, job, &pending->key, pending->start_ms));
     permits_add(schedule->permits, job, pending->entry, pending->start_ms);
     schedule->dispatch.needs_forecast = true;
 }
@@ -54,19 +58,20 @@ void admission_adopt(struct schedule *schedule, struct job *job, struct run *run
 {
     int64_t started_ms =
         run->started_ms ? MIN_OF(run->started_ms, schedule->self->wall_ms) : schedule->self->wall_ms;
-    run->entry = add_entry(schedule, job, started_ms);
+    run->entry = add_entry(schedule, job, &run->key, started_ms);
     run->entry->owner = run;
     queue_adopt(&schedule->jobs->queue, run->entry, (uint64_t)(schedule->self->wall_ms - started_ms),
                 schedule->self->now_ms);
     permits_add(schedule->permits, job, run->entry, started_ms);
 }
 
-// Returns the expiry time of a queued manual run, or INT64_MAX for any other attempt.
+// Returns the expiry time of a queued manual run or task of a batch, or INT64_MAX for any other attempt.
 static int64_t request_expiry_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
-    bool is_manual = pending->entry && pending->key.trigger == OCCURRENCE_RUN_REQUEST &&
-                     pending->attempt == 1 && !pending->is_held &&
-                     !jobs_is_task(pending->entry->owner, &pending->key.target);
+    const struct job *job = pending->entry ? pending->entry->owner : NULL;
+    bool is_manual = job && pending->key.trigger == OCCURRENCE_RUN_REQUEST && pending->attempt == 1 &&
+                     !pending->is_held &&
+                     (!jobs_is_task(job, &pending->key.target) || job->spec.fanout_kind == SPREAD_TASKS);
     const struct table_run_request *row =
         is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
                   : NULL;
@@ -91,6 +96,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
     if (pending->is_held)
         return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
+    if (job->spec.fanout_kind == SPREAD_TASKS && request_expiry_ms(schedule, pending) != INT64_MAX)
+        return request_expiry_ms(schedule, pending);
     if (!attempts_is_backfill(&pending->key))
         return MIN_OF(pending->start_ms + limit_ms, request_expiry_ms(schedule, pending));
     if (!pending->entry)

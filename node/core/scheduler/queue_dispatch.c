@@ -141,7 +141,11 @@ static void predict(struct schedule *schedule)
 void dispatch_run(struct schedule *schedule)
 {
     apply_authority(schedule);
-    if (make_moves(schedule))
+    bool is_settled = make_moves(schedule);
+    // Each claim is followed by an event from the disk, which continues this loop.
+    for (int i = 0; is_settled && i < LIMIT_LEDGER_ITEM_COUNT_MAX && backlog_assign(schedule); i++)
+        is_settled = make_moves(schedule);
+    if (is_settled)
         predict(schedule);
     fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
 }

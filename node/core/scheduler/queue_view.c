@@ -106,8 +106,7 @@ static void fill_duration(const struct schedule *schedule, const struct queue_en
                           struct control_queue_entry *row)
 {
     const struct job *job = jobs_find(schedule->jobs, row->job);
-    const struct definition *definition = job ? jobs_definition(schedule->jobs, job) : NULL;
-    bool is_measured = definition && !definition->length_ms;
+    bool is_measured = job && !entry->params.is_stated;
     row->length_ms = entry->params.length_ms;
     row->spread_ms = is_measured ? job->outcomes.estimate.deviation_ms : 0;
     row->length_from = entry->params.is_guess ? CONTROL_LENGTH_UNKNOWN

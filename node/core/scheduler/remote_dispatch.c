@@ -114,7 +114,7 @@ static void reserve_slot(struct schedule *schedule, const struct node_id *node)
         gossip_set_peer_slots(schedule->fleet->gossip, node, count);
 }
 
-static void dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+void remote_dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                         const struct node_id *executor)
 {
     assert(job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node && !pending->entry);
@@ -184,7 +184,7 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
     else if (node_id_equal(&node, &schedule->self->id))
         return false;
     else
-        dispatch_to(schedule, job, pending, &node);
+        remote_dispatch_to(schedule, job, pending, &node);
     return true;
 }
 
@@ -203,7 +203,7 @@ static void handle_accept(struct schedule *schedule, struct job *job, struct rem
         pending = jobs_remove_pending(schedule->jobs, job, i);
         event_log_add(schedule->self, job, &key, REASON_LOG_OFFLOADED,
                       fleet_node_name(schedule->fleet, &offered.claim.executor));
-        dispatch_to(schedule, job, &pending, &offered.claim.executor);
+        remote_dispatch_to(schedule, job, &pending, &offered.claim.executor);
         schedule_job(schedule, job);
         return;
     }

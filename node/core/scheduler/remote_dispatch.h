@@ -77,6 +77,10 @@ void remote_dispatch_deinit(struct remote_dispatch *remote);
 // Chooses the node that executes an attempt that is ready to start. Returns false if this node should run it.
 // Returns true if it was sent to another node, or ended without a run because no node is eligible.
 bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Claims an attempt that is not in the run queue for another node, and sends it there once the replicas have
+// the claim.
+void remote_dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                        const struct node_id *executor);
 // Offers queued attempts to idle nodes; called once per second
 void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims

@@ -18,6 +18,7 @@
 #include "node/core/scheduler/poison_guard.h"
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
+#include "node/core/scheduler/task_backlog.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/ledger_records.h"
@@ -55,6 +56,7 @@ struct schedule {
     struct poison_guard poison;
     struct dispatch dispatch;
     struct remote_dispatch remote;
+    struct backlog backlog;
     // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit
     // breaker.
     struct self_pause_reading *breaker_reads;

@@ -143,7 +143,9 @@ bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pend
 static uint32_t local_run_limit(const struct definition *definition)
 {
     return definition_parallel_count(definition) *
-           (definition->fanout.kind == SPREAD_SHARDS ? definition->fanout.count : 1);
+           (definition->fanout.kind == SPREAD_SHARDS || definition->fanout.kind == SPREAD_TASKS
+                ? definition->fanout.count
+                : 1);
 }
 
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,

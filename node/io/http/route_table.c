@@ -65,6 +65,14 @@ static const struct route ROUTES[] = {
       PARAM(limit, RANGE(0, UINT32_MAX), "Maximum number of runs per node"),
       LOCAL}},
 
+    {"/v1/batches", "The progress of the batches that `katydid submit` created, and their tasks, in no order",
+     JSON(BATCHES, KIND(BATCH) | KIND(BATCH_TASK)),
+     {{"batch", "Only this batch", MEMBER(job), JOB_NAME, false},
+      PARAM(failed, BOOL, "With `batch`: also list the tasks that ended without success"),
+      PARAM(tasks, BOOL, "With `batch`: also list all tasks"),
+      PARAM(task, RANGE(1, INT32_MAX), "With `batch`: also list the task with this number"),
+      LOCAL}},
+
     {"/v1/runs", "The outcome of each due time, newest first",
      JSON(RUNS, KIND(RUN)),
      {OF_JOB,

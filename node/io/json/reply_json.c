@@ -380,6 +380,48 @@ static void describe_job_health(struct object out, const void *item)
     object_outcome(out, "last_failure_outcome", health->last_failure);
 }
 
+// ---- batches ----
+
+static void describe_batch(struct object out, const void *item)
+{
+    const struct control_batch *batch = item;
+    object_job(out, "batch", batch->batch);
+    object_text(out, "command", batch->command);
+    object_outcome(out, "outcome", batch->status);
+    object_count(out, "task_count", batch->task_count);
+    object_count(out, "tasks_ok", batch->ok_count);
+    object_count(out, "tasks_failed", batch->failed_count);
+    object_count(out, "tasks_not_run", batch->unrun_count);
+    object_count(out, "tasks_running", batch->running_count);
+    object_count(out, "tasks_waiting", batch->waiting_count);
+    object_count(out, "tasks_missing", batch->missing_count);
+    object_time(out, "submitted", batch->submitted_ms);
+    object_time(out, "started", batch->started_ms);
+    object_time(out, "ended", batch->ended_ms);
+    object_time(out, "predicted_end", batch->predicted_end_ms);
+    object_time(out, "expires", batch->expires_ms);
+}
+
+static void describe_batch_task(struct object out, const void *item)
+{
+    const struct control_batch_task *task = item;
+    object_job(out, "batch", task->batch);
+    object_count(out, "task", task->number);
+    object_texts(out, "args", task->arguments, task->argument_count);
+    object_count(out, "priority", task->priority);
+    object_count_if(out, "length_ms", task->length_ms, task->length_ms);
+    object_resources(out, "demand", &task->demand);
+    object_job(out, "job", task->job);
+    object_id(out, "run", task->attempt ? &task->run : NULL, sizeof task->run);
+    object_text_or_null(out, "node", task->node);
+    object_count(out, "attempt", task->attempt);
+    object_outcome(out, "outcome", task->status);
+    object_reason(out, "reason", task->reason);
+    object_integer_if(out, "exit_code", task->ended_ms && task->exit_code >= 0, task->exit_code);
+    object_time(out, "started", task->started_ms);
+    object_time(out, "ended", task->ended_ms);
+}
+
 // ---- other replies ----
 
 static void describe_record(struct object out, const void *item)
@@ -430,6 +472,8 @@ static const struct {
     [CONTROL_REPLY_OWNER] = {"owner", describe_owner},
     [CONTROL_REPLY_QUEUE] = {"queue", describe_queue},
     [CONTROL_REPLY_QUEUE_ENTRY] = {"queue_entry", describe_queue_entry},
+    [CONTROL_REPLY_BATCH] = {"batch", describe_batch},
+    [CONTROL_REPLY_BATCH_TASK] = {"batch_task", describe_batch_task},
     [CONTROL_REPLY_TALLY] = {"tally", describe_tally},
     [CONTROL_REPLY_WATCH] = {"watch", describe_watch},
     [CONTROL_REPLY_METRICS] = {"node_metrics", describe_metrics},

@@ -8,21 +8,22 @@
 #include "node/runner/authorize/start_check.h"
 #include "proto/base/text.h"
 
-static bool change_arguments(struct definition *definition, const struct run_request *request,
+// Appends `words` to the command. Returns false if the arena is full.
+static bool append_arguments(struct definition *definition, const char *const *words, size_t count,
                              struct arena *arena)
 {
-    // The second "/bin/sh" becomes the script's $0, so that the request's arguments start at $1.
+    // The second "/bin/sh" becomes the script's $0, so that the words start at $1.
     const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
-    size_t kept = definition->shell ? COUNT_OF(shell) : 1;
-    const char **argv = arena_alloc(arena, kept + request->argument_count, sizeof *argv);
+    size_t kept = definition->shell ? COUNT_OF(shell) : definition->argument_count;
+    const char **argv = arena_alloc(arena, kept + count, sizeof *argv);
     if (!argv)
         return false;
     memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
-    for (size_t i = 0; i < request->argument_count; i++)
-        argv[kept + i] = request->arguments[i];
+    for (size_t i = 0; i < count; i++)
+        argv[kept + i] = words[i];
     definition->shell = NULL;
     definition->argv = argv;
-    definition->argument_count = kept + request->argument_count;
+    definition->argument_count = kept + count;
     return true;
 }
 
@@ -69,10 +70,26 @@ static int change_command(struct check *check, const struct run_request *request
         if (sets_variable(request, definition->secrets[i].variable))
             return check_deny(check, REASON_SECRET_OVERRIDDEN, definition->secrets[i].variable);
     arena_allow(&check->arena, run_request_override_size(request));
-    if ((request->has_arguments && !change_arguments(definition, request, &check->arena)) ||
+    if (request->has_arguments) // they replace all but the program
+        definition->argument_count = MIN_OF(definition->argument_count, (size_t)1);
+    if ((request->has_arguments &&
+         !append_arguments(definition, request->arguments, request->argument_count, &check->arena)) ||
         (request->variable_count && !add_variables(definition, request, &check->arena)))
         return check_deny(check, REASON_REQUEST_TOO_LARGE);
     return 0;
+}
+
+int check_task_arguments(struct check *check)
+{
+    const struct task_list_item *task = task_list_find(&check->definition.batch, check->start->task);
+    const char *words[TASK_LIST_ARGUMENT_COUNT_MAX];
+    if (!task || !task->arguments.size)
+        return 0;
+    arena_allow(&check->arena, task->arguments.size);
+    const size_t count = task_list_split(task, words);
+    return append_arguments(&check->definition, words, count, &check->arena)
+               ? 0
+               : check_deny(check, REASON_REQUEST_TOO_LARGE);
 }
 
 int check_run_request(struct check *check)

@@ -200,6 +200,8 @@ static int rule_permission(struct check *check)
         outcome = verify_signer(check, check->current_entry, &check->current);
     if (outcome == 0)
         outcome = check_run_request(check);
+    if (outcome == 0)
+        outcome = check_task_arguments(check);
     for (size_t i = 0; outcome == 0 && i < COUNT_OF(check->context->policies); i++)
         if (!policy_allows(check->context->policies[i], &check->definition, &check->reason))
             outcome = CHECK_DENIED;

@@ -154,6 +154,8 @@ int64_t check_wall_ms(const struct check *check);
 // If the start is for a run request, checks that its signer is authorized (runner rule 2) and merges its
 // arguments and variables into `definition`.
 int check_run_request(struct check *check);
+// Appends the arguments of a batch's task to the command, so that the local policy judges them too.
+int check_task_arguments(struct check *check);
 // Finds the files of the run that a verified request repeats, if it asks for them. They come from the
 // runner's own state, never from the request.
 int check_repeated_files(struct check *check);

@@ -24,7 +24,7 @@
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
 // A shard (proto/record/spread_settings.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the
-// shard count.
+// shard count. A task of a batch gets KATYDID_BATCH and KATYDID_TASK instead.
 #include <stdio.h>
 #include <string.h>
 
@@ -181,6 +181,14 @@ static void add_shard(struct environment *environment, struct spread_task part)
     environment_set(environment, "KATYDID_SHARDS", number);
 }
 
+static void add_task(struct environment *environment, const struct task_list *batch, struct spread_task place)
+{
+    char number[16];
+    snprintf(number, sizeof number, "%u", batch->items[place.number - 1].number);
+    environment_set(environment, "KATYDID_TASK", number);
+    environment_set(environment, "KATYDID_BATCH", batch->name);
+}
+
 void start_cause_describe(const struct check *check, struct environment *environment)
 {
     char trigger[TRIGGER_TEXT_SIZE] = "order", boot[2 * 16 + 1];
@@ -194,7 +202,9 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->start->trigger < check->definition.trigger_count)
         trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
-    if (check->start->task.number)
+    if (task_list_find(&check->definition.batch, check->start->task))
+        add_task(environment, &check->definition.batch, check->start->task);
+    else if (check->start->task.number)
         add_shard(environment, check->start->task);
     if (check->event)
         add_event(environment, check);

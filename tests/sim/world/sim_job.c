@@ -199,7 +199,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
     struct definition definition = {.namespace_name = "main",
                                     .authority_number = 1,
                                     .triggers = &shape->trigger,
-                                    .trigger_count = 1,
+                                    .trigger_count = !job->batch.count,
                                     .zone = job->zone ? job->zone : "UTC",
                                     .argv = shape->argv,
                                     .argument_count = 1,
@@ -227,6 +227,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .total_limit_ms = job->total_limit_ms,
                                     .pause_after = job->pause_after,
                                     .fanout = job->parts,
+                                    .batch = job->batch,
                                     .retry_on = job->retry_on,
                                     .success_pattern = job->success_pattern,
                                     .failure_pattern = job->failure_pattern,
@@ -374,7 +375,9 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
-    request.not_after_ms = request.not_before_ms + REQUEST_TTL_MS;
+    request.not_after_ms =
+        request.not_before_ms +
+        (find_or_add(sim, job)->job.batch.count ? LIMIT_RUN_REQUEST_MS_MAX / 2 : REQUEST_TTL_MS);
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");

@@ -43,6 +43,7 @@ struct sim_job {
     enum definition_guarantee guarantee;
     struct conditions when;
     enum definition_spread spread;
+    struct task_list batch;
     struct spread parts;
     enum definition_retry_on retry_on;
     const char *node;              // NULL for any node

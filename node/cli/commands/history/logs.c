@@ -3,8 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/client/batch_view.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/commands.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/line_filter.h"
 #include "node/cli/output/print.h"
@@ -218,6 +220,36 @@ static int show_task(const struct command_line *line, struct client *client, con
     return is_silent ? COMMAND_DONE : follow(line, client, &ref, filter, NULL);
 }
 
+// Implements --task. Submissions that were made at the same moment can share numbers, so several tasks may
+// match.
+static int show_batch_task(const struct command_line *line, struct client *client, struct line_filter *filter)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    char batch[NAME_JOB_SIZE];
+    struct control_request request = {.job = batch};
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
+    RETURN_IF_ERROR(option_count(line, "task", INT32_MAX, &request.task));
+    RETURN_IF_ERROR(batch_view_fetch(client, request, &view));
+    if (!view.task_count)
+        return print_status(COMMAND_NOT_FOUND, "there is no task %u; `katydid batches %s` lists the tasks",
+                            request.task, name_short_job(batch));
+    for (size_t i = 0; i < view.task_count; i++) {
+        const struct control_batch_task *task = &view.tasks[i];
+        struct run_ref ref = {0};
+        hex_encode(task->run.b, RUN_ID_SIZE, ref.run);
+        snprintf(ref.job, sizeof ref.job, "%s", task->job);
+        print_notice("task %u%s%s: %s%s%s", task->number, task->node[0] ? " on " : "", task->node,
+                     task->status != LEDGER_OPEN ? ledger_status_text(task->status)
+                     : task->started_ms          ? "running"
+                                                 : "waiting",
+                     task->argument_count ? "; arguments: " : "",
+                     batch_view_quote(&view, task->arguments, task->argument_count));
+        if (task->attempt)
+            RETURN_IF_ERROR(follow(line, client, &ref, filter, NULL));
+    }
+    return COMMAND_DONE;
+}
+
 int commands_logs(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
@@ -229,9 +261,12 @@ int commands_logs(const struct command_line *line)
     if (pattern)
         RETURN_IF_ERROR(line_filter_init(&filter, pattern));
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
+    const bool is_batch = command_line_has(line, "task");
+    if (!is_batch)
+        RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
     CLEANUP(task_rows_deinit) struct task_rows tasks = {0};
-    int status = follow(line, &client, &ref, &filter, &tasks);
+    int status =
+        is_batch ? show_batch_task(line, &client, &filter) : follow(line, &client, &ref, &filter, &tasks);
     // The output of the healthy nodes would bury that of the failed ones. Shards are all shown.
     size_t failed_count = 0, hidden_count = 0;
     for (const struct control_run *row = tasks.rows; row && row < tasks.rows + tasks.count; row++)

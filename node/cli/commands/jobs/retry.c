@@ -12,6 +12,7 @@
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -488,6 +489,8 @@ static void print_request(const struct repeat *repeat)
 
 int commands_retry(const struct command_line *line)
 {
+    if (command_line_has(line, "failed"))
+        return batches_retry(line);
     CLEANUP(repeat_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
     struct session *session = &repeat.session;
     struct run_request *request = &repeat.request;

@@ -12,6 +12,7 @@
 #include "node/cli/client/run_ref.h"
 #include "node/cli/command_line_parser.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/jobs/run.h"
 #include "node/cli/commands/jobs/run_chain.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -455,6 +456,8 @@ static int open_job(struct session *session, const char *job)
 
 int commands_cancel(const struct command_line *line)
 {
+    if (command_line_has(line, "batch"))
+        return batches_cancel(line);
     CLEANUP(session_close) struct session session = {0};
     struct run_ref ref = {0};
     struct control_run row = {0};

@@ -1,0 +1,88 @@
+#include "node/cli/client/batch_view.h"
+
+#include <stdlib.h>
+
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+
+void batch_view_deinit(struct batch_view *view)
+{
+    for (size_t i = 0; i < view->chunk_count; i++)
+        trust_close_definition(&view->chunks[i]);
+    free(view->chunks);
+    free(view->batches);
+    free(view->tasks);
+    arena_deinit(&view->arena);
+    *view = (struct batch_view){0};
+}
+
+static void add_reply(struct batch_view *view, const struct control_reply *reply)
+{
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    struct control_reply copy;
+    control_reply_encode(reply, &encoded);
+    if (control_reply_decode(buffer_view(&encoded), &view->arena, &copy))
+        abort(); // the client has just decoded the same reply
+    if (copy.kind == CONTROL_REPLY_BATCH)
+        *APPEND(view->batches, view->batch_count, view->batch_capacity) = copy.is.batch;
+    else if (copy.kind == CONTROL_REPLY_BATCH_TASK)
+        *APPEND(view->tasks, view->task_count, view->task_capacity) = copy.is.batch_task;
+}
+
+static int by_age(const void *left, const void *right)
+{
+    const struct control_batch *a = left, *b = right;
+    return (a->submitted_ms < b->submitted_ms) - (a->submitted_ms > b->submitted_ms);
+}
+
+static int by_number(const void *left, const void *right)
+{
+    const struct control_batch_task *a = left, *b = right;
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+int batch_view_fetch(struct client *client, struct control_request request, struct batch_view *view)
+{
+    batch_view_deinit(view);
+    request.kind = CONTROL_BATCHES;
+    client_send(client, &request);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_END, &reply);)
+        add_reply(view, &reply);
+    if (client->end.exit_status != COMMAND_DONE)
+        return client_end(client);
+    if (view->batch_count)
+        qsort(view->batches, view->batch_count, sizeof *view->batches, by_age);
+    else if (request.job && request.job[0])
+        return print_status(COMMAND_NOT_FOUND, "batch %s has expired", name_short_job(request.job));
+    if (view->task_count)
+        qsort(view->tasks, view->task_count, sizeof *view->tasks, by_number);
+    return COMMAND_DONE;
+}
+
+int batch_view_add_chunks(struct session *session, const char *batch, struct batch_view *view)
+{
+    struct client *client = &session->client;
+    client_send(client, &(struct control_request){.kind = CONTROL_BATCHES, .job = batch, .chunks = true});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_JOB, &reply);) {
+        struct trust_definition *chunk = APPEND(view->chunks, view->chunk_count, view->chunk_capacity);
+        char name[NAME_JOB_SIZE];
+        *chunk = (struct trust_definition){0};
+        RETURN_IF_ERROR(
+            trust_open_definition(&session->trust, reply.is.job.job, reply.is.job.definition, chunk));
+        chunk->body = (struct bytes){0}; // it points into the reply
+        name_join_job(chunk->definition.namespace_name, chunk->definition.batch.name, name);
+        if (strcmp(name, batch) != 0)
+            return print_failure("the agent returned a job that is not part of batch %s; try another node",
+                                 name_short_job(batch));
+    }
+    return client->end.exit_status == COMMAND_NOT_FOUND ? COMMAND_DONE : client_end(client);
+}
+
+const char *batch_view_quote(struct batch_view *view, const char *const *words, size_t count)
+{
+    struct buffer text = {0};
+    view->arena.ceiling = SIZE_MAX;
+    for (size_t i = 0; i < count; i++)
+        buffer_add_format(&text, "%s%s", i ? " " : "", arena_text_quote(&view->arena, words[i]));
+    return arena_text_from_buffer(&view->arena, &text);
+}

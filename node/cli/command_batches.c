@@ -1,0 +1,60 @@
+// The part of the command table with the commands for batches of one-off tasks.
+#include "node/cli/command_group.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_keys.h"
+#include "node/cli/output/arena_text.h"
+
+static const struct command_option SUBMIT[] = {
+    {"batch", "NAME", .help = "add the tasks to this batch, which is created if necessary",
+     .default_text = "a new name"},
+    {"each-line", "FILE",
+     .help = "one task per line, which is appended to the command as one argument; - reads standard input"},
+    {"tasks", "FILE",
+     .help = "one task per line, as a JSON object with any of args, priority, length and demand; - reads "
+             "standard input"},
+    {"within", "DUR", .help = "give up the tasks that have not started after this long; at most 7d",
+     .default_text = "3d"},
+    {"wait", NULL, .help = "then wait for the batch, as `katydid wait` does"},
+};
+
+// Returns the options of `add` that apply to tasks.
+static const struct command_option *submit_option(size_t index)
+{
+    static const char NAMES[] =
+        "shell script user directory env env-file secret time-limit output-limit node where not-node workers "
+        "priority length demand preemptible retry retry-delay on-lost group group-limit memory-limit "
+        "cpu-limit nice";
+    static struct command_option options[32];
+    static size_t count;
+    const bool is_filled = count > 0;
+    for (size_t i = 0; !is_filled && job_keys_option(i); i++) {
+        if (!arena_text_is_among(job_keys_option(i)->name, NAMES))
+            continue;
+        options[count] = *job_keys_option(i);
+        options[count].heading = count ? NULL : "For each task";
+        count++;
+    }
+    return index < count ? &options[index] : NULL;
+}
+
+static const struct command_option BATCHES[] = {
+    {"failed", NULL, .help = "with BATCH: list only the tasks that ended without success"},
+};
+
+static const struct command COMMANDS[] = {
+    COMMAND("submit", commands_submit, "[OPTION]... -- COMMAND ARG...", 0, 0,
+            "queue one-off tasks for the nodes that have room",
+            .example = "submit --batch sim --each-line seeds.txt -- /opt/sim --seed", .takes_rest = true,
+            COMMAND_OPTIONS(SUBMIT), .more_options = submit_option,
+            .details = "Without --each-line or --tasks, submits one task. With --shell, a task's arguments "
+                       "are $1, $2 and so on. "
+                       "See also `retry BATCH --failed`, `cancel BATCH --batch` and `logs BATCH --task N`."),
+    COMMAND("wait", commands_wait, "BATCH", 1, 1, "wait for a batch, then list the tasks that failed",
+            .example = "wait sim",
+            .details = "Shows a progress bar on a terminal. Exits with 0 only if every task succeeded. "
+                       "Ctrl-C leaves the batch running."),
+    COMMAND("batches", commands_batches, "[BATCH]", 0, 1, "list batches, or the tasks of one",
+            .example = "batches sim --failed", COMMAND_OPTIONS(BATCHES)),
+};
+
+const struct command_group command_batches = {"Batches", COMMANDS, COUNT_OF(COMMANDS)};

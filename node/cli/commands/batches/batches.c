@@ -1,0 +1,246 @@
+// the `batches` and `wait` commands, which show the progress of batches.
+#include "node/cli/commands/batches/batches.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "node/cli/client/batch_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
+#include "node/io/json/reply_json.h"
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
+
+enum {
+    BAR_WIDTH = 20,
+    POLL_MS_MIN = 50,
+    POLL_MS_MAX = 2000,
+    REST_FACTOR = 4,    // the pause after a query is at least this many times its duration
+    STALLED_MS = 10000, // after this long without a running task, `wait` looks for the cause
+    MISSING_MS = 60000, // how long `wait` expects tasks that this node has not received
+};
+
+static uint32_t count_ended(const struct control_batch *batch)
+{
+    return batch->ok_count + batch->failed_count + batch->unrun_count;
+}
+
+static struct print_text describe_counts(const struct control_batch *batch)
+{
+    static const char *const WORDS[] = {"failed", "not run", "running", "waiting", "not received"};
+    const uint32_t counts[] = {batch->failed_count, batch->unrun_count, batch->running_count,
+                               batch->waiting_count, batch->missing_count};
+    struct print_text text = print_format("%u ok", batch->ok_count);
+    for (size_t i = 0; i < COUNT_OF(counts); i++)
+        if (counts[i])
+            text = print_format("%s, %u %s", text.text, counts[i], WORDS[i]);
+    return text;
+}
+
+static struct print_text describe_end(const struct control_batch *batch)
+{
+    const int64_t left_s = MAX_OF((batch->predicted_end_ms - clock_wall_ms() + 999) / 1000, 1);
+    if (batch->started_ms && batch->ended_ms)
+        return print_format("; took %s", print_duration(batch->ended_ms - batch->started_ms).text);
+    return batch->predicted_end_ms ? print_format("; ends in about %s", print_duration(1000 * left_s).text)
+                                   : (struct print_text){""};
+}
+
+static void print_tasks(struct batch_view *view)
+{
+    static const char *const HEADINGS[] = {">TASK", "OUTCOME", "NODE", "?>TOOK", "~REASON", "ARGUMENTS"};
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < view->task_count; i++) {
+        const struct control_batch_task *task = &view->tasks[i];
+        const bool is_open = task->status == LEDGER_OPEN;
+        const char *state = task->started_ms && !task->ended_ms ? "running" : "waiting";
+        grid_add_format(&grid, "%u", task->number);
+        grid_add_colour(&grid, is_open ? state : ledger_status_text(task->status),
+                        terminal_colour_of(task->status));
+        grid_add(&grid, task->node[0] ? task->node : "-");
+        grid_add(&grid, task->started_ms && task->ended_ms
+                            ? print_duration(task->ended_ms - task->started_ms).text
+                            : "-");
+        if (task->exit_code > 0)
+            grid_add_format(&grid, "exit code %d", (int)task->exit_code);
+        else
+            grid_add(&grid, task->status == LEDGER_OK || (is_open && task->attempt)
+                                ? ""
+                                : reason_text_brief(task->reason, NULL).text);
+        grid_add(&grid, batch_view_quote(view, task->arguments, task->argument_count));
+    }
+    if (view->task_count)
+        grid_print(&grid, stdout);
+    grid_deinit(&grid);
+}
+
+static json_t *document_of(const struct control_batch *batch)
+{
+    return reply_json(&(struct control_reply){.kind = CONTROL_REPLY_BATCH, .is.batch = *batch}, NULL);
+}
+
+static void show_batch(const struct command_line *line, struct batch_view *view)
+{
+    const struct control_batch *batch = view->batches;
+    const char *name = name_short_job(batch->batch);
+    if (!command_line_has(line, "json")) {
+        print_tasks(view);
+        print_line("%s: %s%s", name, describe_counts(batch).text, describe_end(batch).text);
+        if (batch->failed_count)
+            print_line("log:   katydid logs %s --task N", name);
+        if (batch->failed_count || batch->unrun_count)
+            print_line("retry: katydid retry %s --failed", name);
+        return;
+    }
+    json_t *document = document_of(batch), *tasks = json_array();
+    for (size_t i = 0; i < view->task_count; i++)
+        json_array_append_new(tasks, reply_json(&(struct control_reply){.kind = CONTROL_REPLY_BATCH_TASK,
+                                                                        .is.batch_task = view->tasks[i]},
+                                                NULL));
+    json_object_set_new(document, "tasks", tasks);
+    document_print(document);
+}
+
+static void show_list(const struct command_line *line, const struct batch_view *view)
+{
+    static const char *const HEADINGS[] = {"BATCH", "?SUBMITTED", ">TASKS", "~COMMAND", "PROGRESS"};
+    json_auto_t *items = json_array();
+    struct grid grid;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < view->batch_count; i++) {
+        const struct control_batch *batch = &view->batches[i];
+        json_array_append_new(items, document_of(batch));
+        grid_add(&grid, name_short_job(batch->batch));
+        grid_add(&grid, print_relative(batch->submitted_ms, clock_wall_ms()).text);
+        grid_add_format(&grid, "%u", batch->task_count);
+        grid_add(&grid, batch->command);
+        grid_add_format(&grid, "%s%s", describe_counts(batch).text, describe_end(batch).text);
+    }
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:O}", "items", items));
+    else if (view->batch_count)
+        grid_print(&grid, stdout);
+    else
+        print_notice("no batches; `katydid submit` creates one");
+    grid_deinit(&grid);
+}
+
+int commands_batches(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    const bool is_failed = command_line_has(line, "failed");
+    char batch[NAME_JOB_SIZE] = "";
+    if (line->argument_count)
+        RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
+    RETURN_IF_ERROR(client_open(line, &client));
+    const struct control_request request = {
+        .job = batch, .failed = is_failed, .tasks = batch[0] && !is_failed};
+    RETURN_IF_ERROR(batch_view_fetch(&client, request, &view));
+    if (batch[0])
+        show_batch(line, &view);
+    else
+        show_list(line, &view);
+    if (client.end.unreachable_count)
+        client_notice_unreachable(&client.end);
+    return COMMAND_DONE;
+}
+
+// --- wait ---
+
+// Draws the progress bar over the current line of a terminal, or erases it if `batch` is NULL.
+static void draw_bar(const struct control_batch *batch)
+{
+    char bar[BAR_WIDTH + 1] = "";
+    struct print_text text = {""};
+    if (!isatty(STDERR_FILENO))
+        return;
+    if (batch) {
+        for (uint64_t i = 0; i < BAR_WIDTH; i++)
+            bar[i] = (i + 1) * batch->task_count <= (uint64_t)count_ended(batch) * BAR_WIDTH ? '#' : '-';
+        text = print_format("[%s] %u/%u, %u failed, %u running%s", bar, count_ended(batch), batch->task_count,
+                            batch->failed_count, batch->running_count, describe_end(batch).text);
+    }
+    fprintf(stderr, "\r\033[K%.*s\r", (int)MIN_OF(terminal_columns(stderr) - 1, sizeof text), text.text);
+}
+
+static int explain_stall(struct client *client, const char *batch)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    const char *reason = "";
+    RETURN_IF_ERROR(batch_view_fetch(client, (struct control_request){.job = batch, .tasks = true}, &view));
+    for (size_t i = 0; !reason[0] && i < view.task_count; i++)
+        if (view.tasks[i].status == LEDGER_OPEN && !view.tasks[i].attempt)
+            reason = view.tasks[i].reason;
+    draw_bar(NULL);
+    print_notice("no task of %s is running: %s", name_short_job(batch),
+                 reason[0] ? reason_text(reason).text
+                           : "see `katydid queue` for busy nodes and `katydid members` for offline ones");
+    return COMMAND_DONE;
+}
+
+// Sleeps until the next query: briefly at first and near the predicted end, and longer if queries are slow.
+static void rest(const struct control_batch *batch, uint64_t waited_ms, uint64_t query_ms)
+{
+    int64_t rest_ms = (int64_t)MAX_OF(MIN_OF(waited_ms / 4, (uint64_t)POLL_MS_MAX), REST_FACTOR * query_ms);
+    if (batch->predicted_end_ms)
+        rest_ms = MIN_OF(rest_ms, MAX_OF(batch->predicted_end_ms - clock_wall_ms(), rest_ms / REST_FACTOR));
+    (void)poll(NULL, 0, (int)MAX_OF(rest_ms, POLL_MS_MIN));
+}
+
+static int await_end(struct client *client, const char *name)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    const uint64_t begun_ms = clock_now_ms();
+    uint64_t active_ms = begun_ms;
+    bool is_explained = false;
+    for (uint32_t ended_count = 0;;) {
+        const uint64_t asked_ms = clock_now_ms();
+        RETURN_IF_ERROR(batch_view_fetch(client, (struct control_request){.job = name}, &view));
+        const struct control_batch *batch = view.batches;
+        if (batch->running_count || count_ended(batch) != ended_count)
+            active_ms = asked_ms;
+        ended_count = count_ended(batch);
+        if (batch->status != LEDGER_OPEN || (!batch->waiting_count && asked_ms - active_ms > MISSING_MS))
+            return COMMAND_DONE;
+        if (!is_explained && asked_ms - active_ms > STALLED_MS) {
+            RETURN_IF_ERROR(explain_stall(client, name));
+            is_explained = true;
+        }
+        draw_bar(batch);
+        rest(batch, asked_ms - begun_ms, clock_now_ms() - asked_ms);
+    }
+}
+
+int batches_wait(const struct command_line *line, struct client *client, const char *batch)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    fflush(stdout);
+    do { // tasks may be added or retried between the two queries
+        RETURN_IF_ERROR(await_end(client, batch));
+        draw_bar(NULL);
+        RETURN_IF_ERROR(
+            batch_view_fetch(client, (struct control_request){.job = batch, .failed = true}, &view));
+    } while (view.batches->running_count || view.batches->waiting_count);
+    show_batch(line, &view);
+    if (view.batches->missing_count)
+        return print_status(COMMAND_PARTIAL,
+                            "%s never reached this node: `submit` was interrupted, or its node is offline",
+                            print_count(view.batches->missing_count, "task").text);
+    if (view.batches->status == LEDGER_OK)
+        return COMMAND_DONE;
+    if (client->end.unreachable_count)
+        client_notice_unreachable(&client->end);
+    return COMMAND_FAILED;
+}
+
+int commands_wait(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    char batch[NAME_JOB_SIZE];
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
+    RETURN_IF_ERROR(client_open(line, &client));
+    return batches_wait(line, &client, batch);
+}

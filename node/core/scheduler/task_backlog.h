@@ -1,0 +1,37 @@
+// task_backlog.h - the tasks of batches (proto/record/task_list.h) that their owner has yet to give to a
+// node.
+//
+// A task is claimed only when a node has room for it, so waiting costs no records, and a failover puts only
+// the claimed tasks in doubt. The chunks of a namespace share their owner (job/owner_ranking.h), which orders
+// all their tasks by its queue discipline, without ageing, and then by submission and number.
+//
+// Another node has room if it reports free slots, and the demand fits beside the tasks that it already has.
+// The result of a task frees its slots without waiting for the next report. The owner also keeps the first
+// task of each demand in its own run queue. There the task competes with other jobs and may preempt them,
+// and it still moves to a node that has room earlier.
+#ifndef NODE_CORE_SCHEDULER_TASK_BACKLOG_H
+#define NODE_CORE_SCHEDULER_TASK_BACKLOG_H
+
+#include "proto/base/base.h"
+
+struct attempts_key;
+struct job;
+struct schedule;
+
+struct backlog {
+    struct backlog_chunk *chunks; // owned
+    size_t count, capacity;
+    bool may_assign; // something has changed since backlog_assign() last found nothing to do
+};
+
+void backlog_deinit(struct backlog *backlog);
+// Reads from the attempt table which tasks of a chunk's open run wait, and where the others run. Unless
+// `may_start`, none of them is assigned until the next call.
+void backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
+                    bool may_start);
+// Counts the slots of a task that has ended on another node as free.
+void backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task);
+// Sends one task to another node or adds it to the run queue. Returns false if no node can take one.
+bool backlog_assign(struct schedule *schedule);
+
+#endif

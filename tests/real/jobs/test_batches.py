@@ -1,0 +1,128 @@
+# test_batches.py - `submit`, `wait` and `retry --failed` on one node: results, order, limits and bad input.
+import json
+import os
+import pty
+import subprocess
+
+import fleet
+import fleet_case
+import http_client
+
+
+def lines_of(tasks):
+    return "".join(json.dumps(task) + "\n" for task in tasks)
+
+
+class Batches(fleet_case.FleetCase):
+    def setUp(self):
+        self.node, self.witness, self.gate = self.fleet.node("one"), self.fleet.path("witness"), self.fleet.path("gate")
+        self.hold = f"until [ -e {self.gate} ]; do sleep 0.05; done"
+        self.node.init()
+
+    def submit(self, name, tasks, shell, *options, **expected):
+        return self.node.ask("submit", "--batch", name, "--tasks", "-", *fleet.USER, "--shell", shell, *options,
+                             stdin=lines_of(tasks), **expected)
+
+    def seen(self):
+        with open(self.witness, "a+", encoding="utf-8") as file:
+            file.seek(0)
+            return file.read().splitlines()
+
+    def test_failed_tasks_are_listed_and_retried(self):
+        node, http = self.node, http_client.by_agent(self.node)
+        words = ["plain", "two words", "$(false); 'x'", "bad one", "bad"]
+        shell = f'echo "$1" >> {self.witness}; echo $KATYDID_BATCH $KATYDID_TASK; [ "${{1#bad}}" = "$1" -o -e {self.gate} ] || exit 7'
+        node.run("submit", "--batch", "sim", "--each-line", "-", *fleet.USER, "--shell", shell, stdin="\n\n".join(words))
+        self.assertRegex(node.run("wait", "sim", status=fleet.FAILED).stdout, r"\n +4 +failed .*7 +'bad one'\n +5 +failed .* bad\nsim: 3 ok, 2 failed")
+        self.assertCountEqual(self.seen(), words)
+        log = node.run("logs", "sim", "--task", "2")
+        self.assertEqual((log.stdout, "'two words'" in log.stderr), ("sim 2\n", True))
+        shown = node.ask("batches", "sim", "--failed")
+        self.assertEqual(http.parts("/v1/batches", "batch_task", batch="sim", failed=True), shown.pop("tasks"))
+        self.assertEqual(http.parts("/v1/batches", "batch"), [shown])
+        self.assertEqual(node.ask("batches")["items"], [shown])
+        http.ask("/v1/batches", batch="si", status=404)
+        self.assertEqual(node.ask("jobs"), [])
+
+        self.assertEqual(node.ask("retry", "sim", "--failed", "--wait", status=fleet.FAILED)["tasks_failed"], 2)
+        os.mkdir(self.gate)
+        node.run("retry", "sim", "--failed", "--wait")
+        self.assertCountEqual(self.seen(), words + 2 * words[3:])
+        node.run("retry", "sim", "--failed", status=fleet.FAILED)
+        end = node.ask("submit", "--batch", "sim", "--wait", *fleet.USER, "--", "echo", "single")
+        self.assertEqual((end["task_count"], end["tasks_ok"]), (6, 6))
+        self.assertEqual(node.run("logs", "sim", "--task", "6").stdout, "single\n")
+        self.submit("again", [{}, {}], "[ $KATYDID_ATTEMPT = 2 ]", "--retry", "1", "--retry-delay", "100ms", "--wait")
+
+    def test_disciplines_order_tasks_across_chunks(self):
+        self.node.start("--slots", "1", "--resource", "gpu=4")
+        keys = {"fifo": lambda task: 0, "priority": lambda task: -task["priority"], "sjf": lambda task: int(task["length"][:-1]),
+                "weighted": lambda task: (1 + task["demand"]["gpu"] / 4) / task["priority"]}
+        tasks = [{"args": [str(n), 4000 * "x"], "priority": 50 + 7 * n % 20, "length": f"{1 + 11 * n % 20}m", "demand": {"gpu": 1 + n % 2}}
+                 for n in range(20)]
+        for name, key in keys.items():
+            self.node.run("queue", "--set", name)
+            self.submit(name, tasks, f"echo $1 >> {self.witness}", "--wait")
+            self.assertEqual(self.seen()[-20:], [task["args"][0] for task in sorted(tasks, key=key)], name)
+            self.assertEqual(len({task["job"] for task in self.node.ask("batches", name)["tasks"]}), 4)
+
+    def test_waiting_tasks(self):
+        node = self.node
+        node.start("--slots", "2", "--resource", "gpu=1", "--queue", "srtf")
+        tasks = 3 * [{"args": ["gpu"], "length": "1h", "demand": {"gpu": 1}}] + 3 * [{"args": ["cpu"], "length": "2h", "priority": 7}]
+        self.submit("long", tasks, f"echo $1 >> {self.witness}; {self.hold}")
+        fleet.wait_until(lambda: sorted(self.seen()) == ["cpu", "gpu"], 30, "a task passes those that wait for the gpu")
+        self.assertEqual({run["priority"] for run in node.ask("queue")["items"][0]["runs"]}, {7, 50})
+        self.check_progress_bar()
+        self.submit("short", [{"length": "1s"}], "true", "--wait")  # it can only run by preempting
+        late = self.submit("late", 3 * [{"length": "9h"}], "true", "--within", "1s", "--wait", status=fleet.FAILED)
+        self.assertEqual([task["outcome"] for task in late["tasks"]], 3 * ["missed"])
+        node.run("cancel", "long", "--batch")
+        self.assertEqual([task["outcome"] for task in node.ask("wait", "long", status=fleet.FAILED)["tasks"]], 6 * ["cancelled"])
+        os.mkdir(self.gate)
+        node.run("retry", "long", "--failed", "--wait")
+        self.assertEqual(len(self.seen()), 8)
+
+    def check_progress_bar(self):
+        fleet.wait_until(lambda: self.node.ask("batches", "long")["tasks_running"] == 2, 30, "both starts are reported")
+        ours, theirs = pty.openpty()
+        with subprocess.Popen(self.node.command("wait", "long"), stderr=theirs, env=self.fleet.environment) as waiting:
+            os.close(theirs)
+            text = os.read(ours, 1000).decode()
+            waiting.kill()
+        os.close(ours)
+        self.assertRegex(text, r"\[-{20}\] 0/6, 0 failed, 2 running; ends in about 4h[23]\dm")
+
+    def test_bad_input_submits_nothing(self):
+        node = self.node
+        node.start("--resource", "gpu=2000")
+        key = node.operator("student", "--max-priority", "30")
+        plain, objects = ("--each-line", "-"), ("--tasks", "-")
+        for options, text, message in (
+                (plain, "\n \n", "has no tasks"), (plain, 10001 * "x\n", "more than 10000"), (plain, "a\0b", "NUL"),
+                (plain, "a\n" + 5000 * "x", "line 2: .*4 KiB"), (plain, 3000000 * "x", "2 MiB"), (("--tasks", "/missing"), "", "cannot read"),
+                (objects, "{}\nword", "line 2: .*JSON"), (objects, '{"prio": 1}', "unknown key"), (objects, '{"args": "a"}', "list"),
+                (objects, '{"priority": 101}', "0 to 100"), (objects, '{"length": "soon"}', "duration"),
+                (objects, '{}\n{"demand": {"gpu": 2001}}', "gpu"), (("--where", "a=b"), "", "no node matches"),
+                (("--node", "two"), "", "no node matches"), (("--within", "8d"), "", "7d"), (("--batch", 45 * "b"), "", "44"),
+                (objects, lines_of({"demand": {"gpu": n + 1}} for n in range(1001)), "1000 chunks"),
+                ((*objects, "--operator", key), '{}\n{"priority": 31}', "priority")):
+            answer = node.run("submit", *options, *fleet.USER, "--", "true", stdin=text, status=None)
+            self.assertIn(answer.returncode, (1, 2), message)
+            self.assertRegex(answer.stderr, rf"^katydid: .*{message}.*\n$")
+        self.assertEqual(node.ask("batches")["items"], [])
+        for words in (("wait",), ("retry", "--failed"), ("cancel", "--batch"), ("logs", "--task", "1")):
+            node.run(*words, "none", status=fleet.NOT_FOUND)
+        self.submit("theirs", [{}], "false", "--operator", key, "--wait", status=fleet.FAILED)
+        self.assertIn("student", node.run("retry", "theirs", "--failed", status=fleet.FAILED).stderr)
+
+    def test_local_policy_judges_the_arguments(self):
+        with open(self.fleet.path("policy"), "w", encoding="ascii") as file:
+            file.write("deny command /bin/echo secret\n")
+        self.node.start("--policy", file.name)
+        end = self.node.ask("submit", "--each-line", "-", "--wait", *fleet.USER, "--", "/bin/echo", stdin="open\nsecret", status=fleet.FAILED)
+        self.assertEqual([(task["args"], task["outcome"]) for task in end["tasks"]], [(["secret"], "denied")])
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,182 @@
+// scenario_batches.c - batches under faults and over long times. Each task takes a whole node.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "proto/record/transient_job.h"
+
+enum { CHUNK_COUNT = 2, CHUNK_TASK_COUNT = 20, TASK_COUNT = CHUNK_COUNT * CHUNK_TASK_COUNT };
+#define BEGIN "2026-09-22 10:00:00"
+
+static char names[CHUNK_COUNT][NAME_SIZE];
+
+// Submits the first `chunk_count` chunks. The tasks of the second have a higher priority.
+static void submit(struct sim *sim, struct sim_job job, uint32_t chunk_count)
+{
+    static struct task_list_item tasks[CHUNK_COUNT][CHUNK_TASK_COUNT];
+    job.demand = sim->nodes[0]->capacity;
+    job.parts = (struct spread){.kind = SPREAD_TASKS, .count = CHUNK_TASK_COUNT};
+    job.batch = (struct task_list){.name = "sim", .total_count = TASK_COUNT, .count = CHUNK_TASK_COUNT};
+    for (uint32_t i = 0; i < chunk_count; i++) {
+        for (uint32_t k = 0; k < CHUNK_TASK_COUNT; k++)
+            tasks[i][k] = (struct task_list_item){.number = i * CHUNK_TASK_COUNT + k + 1, .priority = i};
+        transient_name("sim", i, sim_wall_ms(sim) + TRANSIENT_SPAN_MS_MAX, names[i]);
+        job.name = names[i];
+        job.batch.items = tasks[i];
+        scenario_define(sim->nodes[0], &job);
+        scenario_run_now(sim->nodes[0], names[i]);
+    }
+}
+
+static void keep_batch(const struct control_reply *reply, void *batch)
+{
+    if (reply->kind == CONTROL_REPLY_BATCH)
+        *(struct control_batch *)batch = reply->is.batch;
+}
+
+static struct control_batch progress(struct sim *sim)
+{
+    struct control_batch batch = {0};
+    scenario_request(scenario_other(sim, NULL),
+                     &(struct control_request){.kind = CONTROL_BATCHES, .job = "main/sim"}, keep_batch,
+                     &batch);
+    return batch;
+}
+
+static void end_with_all_ok(struct sim *sim, size_t repeat_count)
+{
+    assert_int_equal(progress(sim).ok_count, TASK_COUNT);
+    assert_int_equal(sim->check->start_count, TASK_COUNT + repeat_count);
+    scenario_end(sim);
+}
+
+static void quiet_fleet_works_in_order_and_ends_as_predicted(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 5, BEGIN);
+    sim_run(sim, MINUTES(10));
+    submit(sim, (struct sim_job){.work = {"for=10000"}}, CHUNK_COUNT);
+    sim_run(sim, SECONDS(36));
+    const struct control_batch midway = progress(sim);
+    assert_int_equal(midway.running_count, 5);
+    assert_int_equal(scenario_starts(sim, names[1]), CHUNK_TASK_COUNT);
+    assert_int_equal(scenario_starts(sim, names[0]), 0);
+    sim_run(sim, SECONDS(50));
+    assert_in_range(progress(sim).ended_ms, midway.predicted_end_ms - 10000, midway.predicted_end_ms + 10000);
+    end_with_all_ok(sim, 0);
+}
+
+static void busy_node_gets_no_task(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 3; i++) { // one of them is the owner
+        struct sim *sim = scenario_begin(2, 3, BEGIN);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "hog",
+                                                         .at_ms = sim_wall_ms(sim) + 9000,
+                                                         .node = sim->nodes[i]->identity->name,
+                                                         .demand = sim->nodes[i]->capacity,
+                                                         .work = {"for=3600000"}});
+        sim_run(sim, SECONDS(20));
+        submit(sim, (struct sim_job){.work = {"for=1000"}}, CHUNK_COUNT);
+        sim_run(sim, SECONDS(30));
+        end_with_all_ok(sim, 1);
+    }
+}
+
+static void death_of_any_node_repeats_only_its_task(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        struct sim *sim = scenario_begin(3, 4, BEGIN);
+        sim_run(sim, MINUTES(1));
+        submit(sim, (struct sim_job){.work = {"for=10000"}}, CHUNK_COUNT);
+        sim_run(sim, SECONDS(26));
+        sim_node_power_cut(sim->nodes[i]);
+        sim_run(sim, SECONDS(140));
+        assert_int_equal(progress(sim).status, LEDGER_OK);
+        sim_node_switch_on(sim->nodes[i]);
+        sim_run(sim, MINUTES(1));
+        end_with_all_ok(sim, 1);
+    }
+}
+
+static void batch_continues_after_a_day_without_power(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(4, 2, BEGIN);
+    submit(sim, (struct sim_job){.work = {"for=10000"}}, CHUNK_COUNT);
+    sim_run(sim, SECONDS(56));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, HOURS(30));
+    for (size_t i = 0; i < 2; i++)
+        sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, MINUTES(5));
+    end_with_all_ok(sim, 2);
+}
+
+static void cancel_holds_after_a_failover(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 3, BEGIN);
+    sim_run(sim, MINUTES(1));
+    submit(sim, (struct sim_job){.work = {"for=600000"}}, CHUNK_COUNT);
+    sim_run(sim, SECONDS(9));
+    sim_node_power_cut(scenario_owner(sim, names[0]));
+    for (size_t i = 0; i < CHUNK_COUNT; i++)
+        scenario_cancel(scenario_other(sim, NULL), names[i]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(progress(sim).status, LEDGER_CANCELLED);
+    assert_int_equal(sim->check->start_count, 3);
+    scenario_end(sim);
+}
+
+static void peer_feeds_workers_and_waits_for_their_return(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(6, 1, 2, BEGIN);
+    sim_run(sim, MINUTES(1));
+    submit(sim,
+           (struct sim_job){.workers = DEFINITION_WORKERS_YES,
+                            .not_node = sim->nodes[0]->identity->name,
+                            .work = {"for=10000"}},
+           CHUNK_COUNT);
+    sim_run(sim, SECONDS(26));
+    assert_int_equal(progress(sim).running_count, 2);
+    for (size_t i = 1; i < 3; i++)
+        sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, MINUTES(15));
+    for (size_t i = 1; i < 3; i++)
+        sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, MINUTES(5));
+    // A task is lost if its second node died too.
+    assert_in_range(progress(sim).failed_count, 0, 2);
+    assert_int_equal(progress(sim).ok_count + progress(sim).failed_count, TASK_COUNT);
+    scenario_end(sim);
+}
+
+static void missing_chunk_keeps_the_batch_open(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(7, 1, BEGIN);
+    submit(sim, (struct sim_job){.work = {"for=10"}}, 1);
+    sim_run(sim, SECONDS(20));
+    const struct control_batch batch = progress(sim);
+    assert_int_equal(batch.ok_count, CHUNK_TASK_COUNT);
+    assert_int_equal(batch.missing_count, CHUNK_TASK_COUNT);
+    assert_int_equal(batch.status, LEDGER_OPEN);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(quiet_fleet_works_in_order_and_ends_as_predicted),
+        cmocka_unit_test(busy_node_gets_no_task),
+        cmocka_unit_test(death_of_any_node_repeats_only_its_task),
+        cmocka_unit_test(batch_continues_after_a_day_without_power),
+        cmocka_unit_test(cancel_holds_after_a_failover),
+        cmocka_unit_test(peer_feeds_workers_and_waits_for_their_return),
+        cmocka_unit_test(missing_chunk_keeps_the_batch_open),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
