@@ -76,6 +76,16 @@ int job_view_open(struct client *client, const struct trust *trust, const char *
                         name_short_job(job));
 }
 
+int job_view_check_supported(const struct job_view *view)
+{
+    const char *feature = view->row ? definition_find_unmet_need(&view->signed_.definition) : NULL;
+    if (!feature)
+        return COMMAND_DONE;
+    return print_failure(
+        "job %s uses %s, which this version does not support and would drop; use a later version of katydid",
+        name_short_job(view->job), feature);
+}
+
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret)
 {
     *ret = (struct job_change_base){.definition = &view->signed_.definition, .id = view->signed_.id.hash};

@@ -47,6 +47,10 @@ struct job_view_names {
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
                      job_view_visit *visit, void *context) WARN_UNUSED;
 
+// Prints an error and fails if the job needs a feature of a later version. Decoding has dropped that
+// feature's settings, so the definition must not be signed again or exported.
+int job_view_check_supported(const struct job_view *view) WARN_UNUSED;
+
 // Fills in the version that an edit of this job is based on, and lists the conflicting versions that the edit
 // will resolve. Conflicting versions that fail verification are left out.
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);

@@ -11,9 +11,9 @@ ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", 
 
 @unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
 class MissingFeature(fleet_case.FleetCase):
-    def add_job(self, node, feature, not_node):
+    def add_job(self, node, feature, not_node, key=None):
         """Submits a definition that lists `feature` in `needs`, which no command of this version writes."""
-        path, key = self.fleet.path("job.record"), os.path.join(self.fleet.keys, "operator.key")
+        path, key = self.fleet.path("job.record"), key or os.path.join(self.fleet.keys, "operator.key")
         user = fleet.USER[1] if fleet.USER else os.environ["USER"]
         number = str(node.status()["authority_number"])
         for arguments in (["sign-needs", path, key, number, "main/job", user, feature, not_node], ["put", node.directory, path]):
@@ -27,6 +27,16 @@ class MissingFeature(fleet_case.FleetCase):
         one = self.fleet.first_node()
         self.add_job(one, "teleport", "absent")
         self.expect(one, "denied: this version does not support teleport")
+
+    def test_job_of_a_later_version_is_not_rewritten(self):
+        one = self.fleet.first_node()
+        self.add_job(one, "teleport", "absent", one.operator("anna", "--namespace", "main", *fleet.USER))
+        file = "katydid: 1\njobs: {job: {shell: date, user: nobody}}\n"
+        for command in (["set", "job", "--retry", "1"], ["edit", "job"], ["apply", "-"], ["export"]):
+            self.assertIn("uses teleport", one.run(*command, stdin=file, status=fleet.FAILED).stderr)
+        self.assertIn("uses teleport", one.run("key", "revoke", "anna", "--adopt").stderr)
+        self.assertEqual(one.ask("show", "job")["definition"]["by"], "anna")
+        one.run("rm", "job")
 
     def test_node_that_is_too_old_is_named_on_other_nodes(self):
         """Test builds provide one feature. The older version is a copy of the binary with that name overwritten."""

@@ -187,7 +187,8 @@ static int visit_job(void *context, const struct job_view *view)
     // A job that reduced permissions had stopped must not run again merely because its author leaves.
     const struct permission_request request = permission_for_definition(&view->signed_.definition);
     const struct scope *scope = permission_find_scope(&revoking->session.trust.log, &revoking->id);
-    const bool is_left = revoking->adopts && !permission_is_in_scope(scope, &request);
+    const bool is_left = revoking->adopts && (!permission_is_in_scope(scope, &request) ||
+                                              job_view_check_supported(view) != COMMAND_DONE);
     json_array_append_new(is_left ? revoking->not_adopted : revoking->jobs,
                           document_text(name_short_job(view->job)));
     return revoking->adopts && !is_left ? adopt(revoking, view) : COMMAND_DONE;
@@ -276,7 +277,7 @@ static void print_revoked(const struct command_line *line, const struct revoking
         document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O}", "name", revoking->name, "id",
                                  id.text, "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
                                  revoking->not_adopted, "secrets", revoking->secrets, "rotate",
-                                 revoking->rotate, "machines", nodes));
+                                 revoking->rotate, "nodes", nodes));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
@@ -290,7 +291,8 @@ static void print_revoked(const struct command_line *line, const struct revoking
                    "re-signs them all with your key, so they run again",
                    id.text);
     print_names("skipped", revoking->not_adopted,
-                ": already stopped by the key's reduced permissions; `katydid edit JOB` signs one again");
+                ": already stopped by the key's reduced permissions, or made by a later version; `katydid "
+                "edit JOB` signs one again");
     if (!revoking->is_root)
         print_line(
             "running   commands that this key defined or requested%s are terminated within 15 s of their "

@@ -151,6 +151,7 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *definition = &job->definition;
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
+    RETURN_IF_ERROR(job_view_check_supported(view));
     RETURN_IF_ERROR(check_replaced(plan, view));
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.

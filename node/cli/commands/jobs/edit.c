@@ -245,6 +245,8 @@ static int change(const struct command_line *line, int (*how)(const struct comma
     struct editing editing = {
         .line = line, .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
+    if (status == COMMAND_DONE)
+        status = job_view_check_supported(&session.view);
     if (status == COMMAND_DONE) {
         job_view_base(&session.trust, &session.view, &editing.base);
         job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);

@@ -205,6 +205,7 @@ int commands_show(const struct command_line *line)
 
 static int add_job(void *yaml, const struct job_view *view)
 {
+    RETURN_IF_ERROR(job_view_check_supported(view));
     job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), yaml);
     return COMMAND_DONE;
 }
