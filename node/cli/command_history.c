@@ -65,7 +65,7 @@ static const struct command_option OWNER[] = {
 };
 
 static const struct command_option NOTIFY[] = {
-    {"about", "jobs|machines", .help = "alert only about jobs or only about nodes", .default_text = "both"},
+    {"about", "jobs|nodes", .help = "alert only about jobs or only about nodes", .default_text = "both"},
     {"job", "JOB", .help = "limit job alerts to this job; * and ? are wildcards, as in night/*",
      .is_repeatable = true},
     {"after", "DUR", .help = "how long a node must be offline, or a job blocked, before an alert is sent",

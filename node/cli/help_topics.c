@@ -69,11 +69,11 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_NODE", .help = "the name of the node"},
     {"KATYDID_ATTEMPT", .help = "the attempt number, starting at 1"},
     {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
-    {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, order (a manual run), "
+    {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, manual, "
                               "retry (by `katydid retry`), "
-                              "event, after, boot, member, file or alert (an alert)"},
+                              "event, after, boot, member, file or alert"},
     {"KATYDID_TRIGGER",
-     .help = "the trigger that fired, like cron */5 * * * * or event deploy; order for a manual run"},
+     .help = "the trigger that fired, like cron */5 * * * * or event deploy; manual for a manual run"},
     {"KATYDID_OUTPUT",
      .help = "a file for KEY=value lines, at most 4 KiB, that downstream jobs read with --input; it "
              "is the inherited descriptor 100"},

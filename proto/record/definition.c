@@ -15,7 +15,7 @@ const char *const definition_from_names[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
 const char *const definition_file_changes[] = {"create", "change", "remove", "move", "write"};
 const char *const definition_member_changes[] = {"join", "leave", "dead"};
-const char *const definition_subjects[] = {"jobs", "machines"};
+const char *const definition_subjects[] = {"jobs", "nodes"};
 
 const char *definition_file_change_text(enum definition_file_change change)
 {

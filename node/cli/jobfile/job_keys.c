@@ -214,7 +214,7 @@ const struct job_key job_keys[] = {
     {"member", "where", TRIGGER(LABELS, where, 0), NO_OPTION("watch only nodes that have these labels")},
     {"member", "node", TRIGGER(NAME, node, 0), NO_OPTION("watch only this node")},
     {"alert", "on", TRIGGER(WORDS, changes, DEFINITION_OF_ALL),
-     OPTION(NULL, "jobs|machines", "run for alerts about jobs or nodes; `katydid notify add` writes this "
+     OPTION(NULL, "jobs|nodes", "run for alerts about jobs or nodes; `katydid notify add` writes this "
             "trigger", .default_text = "both"), .trigger = DEFINITION_ALERT},
     {"alert", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
      NO_OPTION("alert only about these jobs", .default_text = "all jobs")},

@@ -68,9 +68,8 @@ static int set_alert(const struct command_line *line, struct arena *arena, struc
     uint64_t delay_ms;
     if (command_line_has(line, "every"))
         return print_usage("--every applies only to heartbeat:URL; alerts are sent when they occur");
-    if (about && strcmp(about, "jobs") != 0 &&
-        (strcmp(about, "machines") != 0 || command_line_has(line, "job")))
-        return print_usage("--about %s: expected `jobs` or `machines`; --job works only with `jobs`", about);
+    if (about && strcmp(about, "jobs") != 0 && (strcmp(about, "nodes") != 0 || command_line_has(line, "job")))
+        return print_usage("--about %s: expected `jobs` or `nodes`; --job works only with `jobs`", about);
     set_text(arena, alert, "on", about);
     set_list(line, "job", "jobs", arena, alert);
     set_text(arena, alert, "after", command_line_find(line, "after"));

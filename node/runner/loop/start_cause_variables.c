@@ -1,8 +1,8 @@
 // start_cause_variables.c - sets the environment variables that tell a command why it runs.
 //
-// KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, retry, event, after, boot, member, file,
+// KATYDID_CAUSE is one of: schedule, catch-up, backfill, manual, retry, event, after, boot, member, file,
 // alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
-// (node/calendar/text/trigger_text.h), or "order" for a manual run.
+// (node/calendar/text/trigger_text.h), or "manual" for a manual run.
 // KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
 // more:
 //
@@ -43,7 +43,7 @@ static const char *cause_text(const struct check *check)
         [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "alert",
     };
     if (check_is_manual(check))
-        return ledger_root_is_zero(&check->request->request.root) ? "order" : "retry";
+        return ledger_root_is_zero(&check->request->request.root) ? "manual" : "retry";
     if (check_is_backfill(check))
         return "backfill";
     enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
@@ -191,7 +191,7 @@ static void add_task(struct environment *environment, const struct task_list *ba
 
 void start_cause_describe(const struct check *check, struct environment *environment)
 {
-    char trigger[TRIGGER_TEXT_SIZE] = "order", boot[2 * 16 + 1];
+    char trigger[TRIGGER_TEXT_SIZE] = "manual", boot[2 * 16 + 1];
     const struct environment_run run = {.job = check->occurrence.job,
                                         .run = check->run,
                                         .due_ms = due_ms(check),

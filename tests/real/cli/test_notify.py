@@ -140,7 +140,7 @@ class Channels(fleet_case.FleetCase):
         self.assertRegex(pathlib.Path(hooked).read_text(), f"(?s)bad backup: {titles[0]}\n.*refused")
         self.assertEqual(web.at("/other"), [])
 
-        self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, machines +ok .*, backup has recovered\n")
+        self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, nodes +ok .*, backup has recovered\n")
         self.assertIn("unchanged", node.run("apply", "-", stdin=node.run("export").stdout).stdout)
         node.run("notify", "rm", "phone")
         node.run("notify", "test", "phone", status=fleet.NOT_FOUND)

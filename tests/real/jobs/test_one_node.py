@@ -186,7 +186,7 @@ class ManualRuns(fleet_case.FleetCase):
         self.assertEqual(len({row["trigger"]["index"] for row in named().values()}), 3)
         manual = [row for row in self.node.ended("several", "ok") if row["manual"]]
         self.assertEqual(manual[0]["trigger"], None)
-        self.assertEqual(self.node.run("logs", manual[0]["run"], "--raw").stdout, "order, order\n")
+        self.assertEqual(self.node.run("logs", manual[0]["run"], "--raw").stdout, "manual, manual\n")
         self.assertIn("TRIGGER", self.node.run("runs", "several").stdout)
         row = named()["event go"]
         reported = self.node.ask("why", "several", row["due"])

@@ -100,14 +100,14 @@ struct listing {
 static struct print_text describe_trigger(const struct definition_trigger *trigger)
 {
     bool has_jobs = trigger->changes & DEFINITION_OF_JOBS,
-         has_machines = trigger->changes & DEFINITION_OF_MACHINES;
+         has_nodes = trigger->changes & DEFINITION_OF_MACHINES;
     if (trigger->kind != DEFINITION_ALERT)
         return print_format("heartbeat every %s", print_duration((int64_t)trigger->period_ms).text);
     return print_format("%s%s%s",
                         !has_jobs            ? ""
                         : trigger->job_count ? "some jobs"
                                              : "jobs",
-                        has_jobs && has_machines ? ", " : "", has_machines ? "machines" : "");
+                        has_jobs && has_nodes ? ", " : "", has_nodes ? "nodes" : "");
 }
 
 static int collect_channel(void *context, const struct job_view *view)

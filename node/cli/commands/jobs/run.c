@@ -356,7 +356,7 @@ int run_request_submit(const struct command_line *line, struct session *session,
         return status;
     voter_advice_notice_wait(&session->client, &session->view.signed_.definition);
     json_t *document =
-        is_json ? json_pack("{s:s, s:o}", "name", job, "order", document_hex(&id, sizeof id)) : NULL;
+        is_json ? json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id)) : NULL;
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
         status = wait_for_chain(line, session, &id,
                                 (uint64_t)(request->not_after_ms - request->not_before_ms), document);
@@ -421,7 +421,7 @@ static int cancel(const struct command_line *line, struct session *session, cons
     RETURN_IF_ERROR(put_request(session, &request, &record_id));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
-                                 document_text_or_null(id.text), "order",
+                                 document_text_or_null(id.text), "request",
                                  document_hex(&record_id, sizeof record_id)));
     else
         print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
