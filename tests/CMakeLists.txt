@@ -22,6 +22,7 @@ add_subdirectory(fuzz)
 add_subdirectory(calendar)
 add_subdirectory(check)
 add_subdirectory(real)
+add_subdirectory(golden)
 add_subdirectory(sim)
 add_subdirectory(property)
 if(NOT KATYDID_FUZZ) # that build has libFuzzer programs in place of the fuzz.* tests

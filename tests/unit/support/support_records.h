@@ -42,6 +42,7 @@ struct record_id support_sign_definition(const struct envelope_signer *signer,
                                          const struct definition *definition, struct buffer *out);
 
 // All envelope kinds that have a codec. support_body() appends a valid body of one such kind to `out`.
+// These bodies are recorded in tests/golden, so their values must not change.
 extern const enum envelope_kind support_kinds[];
 extern const size_t support_kind_count;
 void support_body(enum envelope_kind kind, struct buffer *out);

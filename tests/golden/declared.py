@@ -1,0 +1,77 @@
+# declared.py - lists the names and numbers that the sources and the generated reference declare, one fact per line.
+# check.reference ensures that the reference matches the program.
+import pathlib
+import re
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# The headers whose named enums are stored or sent, and the exceptions among those enums.
+ENUM_HEADERS = ("proto/record/*.h", "proto/peer/*.h", "proto/transport/*.h", "proto/local/control_protocol.h",
+                "proto/local/metrics_counters.h", "crdt/reconcile_wire.h", "gossip/rumor_queue.h", "node/core/transport/table_sync.h")
+INTERNAL_ENUMS = {"datagram_state", "datagram_direction", "stream_state", "stream_event_kind"}
+
+
+def source(*patterns):
+    """Returns the text of the matching files, without comments."""
+    text = "\n".join(path.read_text("utf-8") for pattern in patterns for path in sorted(ROOT.glob(pattern)))
+    return re.sub(r"(?<!\S)//.*", "", text)
+
+
+def enums():
+    """Returns {enum: {member: value}}, without the counts and masks that grow with an enum."""
+    found = {}
+    for name, body in re.findall(r"^enum (\w+) \{(.*?)\}", source(*ENUM_HEADERS), re.M | re.S):
+        members, value = {}, -1
+        for member, expression in re.findall(r"(\w+)\s*(?:=([^,]+))?", body):
+            members[member] = value = eval(expression.strip(), dict(members)) if expression else value + 1
+        if name not in INTERNAL_ENUMS:
+            found[name] = {member: value for member, value in members.items()
+                           if not re.search(r"_(COUNT|(FILE|MEMBER|OF)_ALL)$", member)}
+    return found
+
+
+def numbers():
+    for members in enums().values():
+        yield from (f"enum {member} {value}" for member, value in members.items())
+    for path in ROOT.glob("proto/*/*.proto"):
+        for message, body in re.findall(r"^message (\w+)(.*?)(?=^message|\Z)", source(f"proto/*/{path.name}"), re.M | re.S):
+            for kind, field, number in re.findall(r"((?:repeated )?[\w.]+) (\w+) = (\d+)", body):
+                yield f"field {path.stem}.{message}.{field} {number} {kind}"
+    for code, template in re.findall(r"ROW\((\w+),(.*?)(?=ROW\(|\Z)", source("proto/reason/reason_table_*.h"), re.S):
+        yield f"reason {code}"
+        arguments = dict.fromkeys(re.findall(r"\{([\w:]+)\}", re.sub(r'"\s*\\\s*"', "", template)))
+        yield from (f"reason {code} {index} {argument}" for index, argument in enumerate(arguments))
+    code = source("proto/**/*.c", "crdt/*.c", "gossip/*.c", "node/**/*.c")
+    yield from (f"hash {tag}" for tag in re.findall(r'"(katydid-[a-z-]+-1|katydid/1 [a-z ]+)"', code))
+
+
+def rows(name):
+    """Yields (command, cells) for each table row of a reference page that starts with a name."""
+    command = "katydid"
+    for line in (ROOT / "docs/reference" / name).read_text("utf-8").splitlines():
+        if re.match("#+ katydid ", line):
+            command = line.lstrip("# ")
+        elif line.startswith("| `"):
+            yield command, [cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
+
+
+def job_keys():
+    """Returns {key: the words that it accepts, if its value is a choice}."""
+    keys = {}
+    for _, cells in rows("job-file.md"):
+        for key in re.findall(r"`([\w.]+)`", cells[0]) if len(cells) > 2 else ():
+            keys.setdefault(key, re.findall(r"(?<=[`|])[a-z-]+(?=[`\\[])", cells[1]))
+    return keys
+
+
+def names():
+    yield from (f"command {name}" for name in re.findall(r"^#+ katydid (.*)", source("docs/reference/commands.md"), re.M))
+    for command, cells in rows("commands.md"):
+        if cells[0].startswith("`-") and not command.startswith("katydid help"):
+            value = " VALUE" if re.search(r" [^-`]", cells[0]) else ""
+            for option in re.findall(r"(?<=[` ])--?\w[\w-]*", cells[0] + "".join(re.findall(r"alias\w*:[^;]*", cells[1]))):
+                yield f"option {command} {option}{value}"
+    for key, choices in job_keys().items():
+        yield f"key {key}"
+        yield from (f"key {key} {choice}" for choice in choices)
+    for page, kind in (("environment.md", "variable"), ("exit-codes.md", "exit")):
+        yield from (f"{kind} {name}" for _, cells in rows(page) for name in re.findall(r"\w+", cells[0]))
