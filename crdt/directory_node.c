@@ -70,6 +70,17 @@ bool directory_node_fires(const struct directory_node *node, const struct defini
                              : !node->is_worker || definition_allows_workers(definition));
 }
 
+bool directory_node_delivers(const struct directory_node *node, const char *job,
+                             const struct definition *definition, const struct definition_trigger *trigger)
+{
+    char own[NAME_JOB_SIZE];
+    if (!node || !trigger || trigger != definition_webhook_trigger(definition))
+        return false;
+    name_join_job(definition->namespace_name, definition->name, own);
+    return strcmp(own, job) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name &&
+           name_is_listed(node->name, definition->webhook.gateways);
+}
+
 bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition)
 {
     return definition_selects(definition, node->name, &node->labels, node->is_worker);

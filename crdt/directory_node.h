@@ -75,4 +75,9 @@ int64_t directory_node_matched_until_ms(const struct directory_node *node,
 void directory_node_update(struct directory_node *node, const struct authority_log *log);
 int directory_node_compare(const struct tree_node *node, const void *id);
 
+// Returns true if a webhook event for `job` ("namespace/name") that this node signed may fire `trigger` of
+// the definition. `node` may be NULL.
+bool directory_node_delivers(const struct directory_node *node, const char *job,
+                             const struct definition *definition, const struct definition_trigger *trigger);
+
 #endif

@@ -80,10 +80,38 @@ const struct event_set_item *event_set_find(const struct event_set *set, const s
 
 // --- insertion and removal -----------------------------------------------------
 
+// Returns the wall time at which the event leaves the set.
+static int64_t kept_until_ms(const struct event_set_item *item)
+{
+    return hash_is_zero(&item->delivery)
+               ? item->expires_ms
+               : MAX_OF(item->expires_ms, stamp_wall_ms(item->stamp) + EVENT_SET_DELIVERY_MS);
+}
+
+static void link_copy(const struct event_set *set, struct event_set_item *item)
+{
+    item->next_copy = item;
+    for (size_t i = hash_is_zero(&item->delivery) ? 0 : set->count; i-- > 0;)
+        if (hash_equal(&set->items[i]->delivery, &item->delivery)) {
+            item->next_copy = set->items[i]->next_copy;
+            set->items[i]->next_copy = item;
+            return;
+        }
+}
+
+static void unlink_copy(struct event_set_item *item)
+{
+    struct event_set_item *previous = item;
+    while (previous->next_copy != item)
+        previous = previous->next_copy;
+    previous->next_copy = item->next_copy;
+}
+
 static void drop_at(struct event_set *set, size_t at)
 {
     struct event_set_item *item = set->items[at];
     SORTED_REMOVE(set->items, set->count, at);
+    unlink_copy(item);
     tree_remove(&set->by_id, &item->id);
     uncount_signer(set, &item->signer);
     fingerprint_remove(&set->live, &item->id.hash);
@@ -114,6 +142,7 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
     size_t victim = find_victim(set, &item->signer);
     if (victim != SIZE_MAX)
         drop_at(set, victim);
+    link_copy(set, item);
     const struct reconcile_item key = key_of(item);
     size_t at;
     (void)sorted_find(SORTED(set->items, set->count, compare), &key, &at);
@@ -179,6 +208,8 @@ static int parse_event(struct arrival *arrival, struct bytes input)
     item->stamp = event.stamp;
     item->authority_number = event.authority_number;
     item->expires_ms = event.expires_ms;
+    item->is_webhook = event.is_webhook;
+    item->delivery = event.delivery;
     name_join_job(event.namespace_name, event.name, item->name);
     int64_t at_ms = stamp_wall_ms(event.stamp);
     bool is_bounded = event.expires_ms > at_ms && event.expires_ms - at_ms <= LIMIT_EVENT_MS_MAX;
@@ -230,7 +261,7 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
                      const int64_t *wall_ms, struct record_id *ret_id)
 {
     int outcome = parse_event(arrival, input);
-    if (!outcome && arrival->item.expires_ms <= set->pruned_ms)
+    if (!outcome && kept_until_ms(&arrival->item) <= set->pruned_ms)
         outcome = EVENT_SET_EXPIRED;
     if (!outcome && wall_ms && arrival->item.stamp > stamp_of_wall_ms(*wall_ms + LIMIT_STAMP_AHEAD_MS))
         outcome = EVENT_SET_AHEAD;
@@ -286,7 +317,7 @@ void event_set_prune(struct event_set *set, int64_t wall_ms)
         return;
     set->pruned_ms = until_ms;
     for (size_t i = set->count; i-- > 0;)
-        if (set->items[i]->expires_ms <= until_ms)
+        if (kept_until_ms(set->items[i]) <= until_ms)
             drop_at(set, i);
 }
 

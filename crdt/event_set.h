@@ -21,12 +21,20 @@
 
 enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
 
+// An event with a delivery id stays in the set this long after its timestamp, even if it has expired, so that
+// a repetition is recognized.
+enum { EVENT_SET_DELIVERY_MS = 24 * 3600 * 1000 };
+
 struct event_set_item {
     struct tree_node by_id; // must be the first member
     struct record_id id;
     struct node_id signer;
     bool is_from_node; // true if signed by a node, false if by an operator
     bool is_from_worker;
+    bool is_webhook;
+    struct hash delivery; // as in struct event_record
+    struct event_set_item
+        *next_copy; // circular list of the events with this `delivery`; itself if that is zero
     bool is_denied; // the signer has since lost permission, so the event triggers nothing
     uint64_t stamp;
     uint64_t authority_number;

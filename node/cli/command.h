@@ -14,6 +14,7 @@ enum command_status { // exit code of the process; see `katydid help exit-codes`
     COMMAND_NO_AGENT = 3,
     COMMAND_NOT_FOUND = 4,
     COMMAND_PARTIAL = 5,
+    COMMAND_DRIFT = 6,
 };
 
 // Evaluates `call` once. Unless it yields COMMAND_DONE, returns its status from the calling function.

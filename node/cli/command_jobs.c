@@ -12,6 +12,10 @@
 
 static const struct command_option APPLY[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
+    {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
+    {"url", "URL",
+     .help =
+         "use the agent whose HTTP API is at this address instead of a local one; needs --operator and curl"},
     {"prune", NULL,
      .help = "also delete jobs that are in the same namespaces but are not defined in the files"},
     {"yes", NULL, .help = "with --prune: delete without asking"},
@@ -111,6 +115,22 @@ static const struct command_option EMIT[] = {
              "`nodes` or `any`"},
 };
 
+static const struct command_option HOOK[] = {
+    {"gateway", "NODE", .help = "a node that accepts the requests", .default_text = "this node",
+     .is_repeatable = true},
+    {"port", "N", .help = "the port that the gateways open, from 1024; webhooks can share one",
+     .default_text = "5281"},
+    {"listen", "network|loopback",
+     .help = "listen where the agent does, or only on 127.0.0.1 for a reverse proxy",
+     .default_text = "network"},
+    {"field", "PATH",
+     .help = "pass only this part of a JSON body of up to 256 KiB, like repository.name, or a header, like "
+             "header:X-GitHub-Event",
+     .is_repeatable = true},
+    {"no-body", NULL, .help = "pass no data to the job"},
+    {"whole-body", NULL, .help = "pass the body as it is, up to 4 KiB; this is the default"},
+};
+
 static const struct command COMMANDS[] = {
     COMMAND(
         "add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
@@ -126,7 +146,11 @@ static const struct command COMMANDS[] = {
             "All files are validated before anything changes. See `katydid help job-file` for the format."),
     COMMAND("check", commands_check, "FILE...|-", 1, 256,
             "validate job files and explain when their jobs would run", .example = "check jobs.yaml",
-            COMMAND_OPTIONS(CHECK), .details = "Needs no agent and changes nothing."),
+            COMMAND_OPTIONS(CHECK),
+            .details =
+                "Reports the errors of all jobs and files at once. Needs no agent and changes nothing."),
+    COMMAND("schema", commands_schema, "", 0, 0, "print the JSON Schema of job files, for editors",
+            .example = "schema > katydid.schema.json"),
     COMMAND("export", commands_export, "", 0, 0, "print all jobs as a YAML job file",
             .example = "export > jobs.yaml"),
     COMMAND("import", commands_import, "crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2,
@@ -167,6 +191,13 @@ static const struct command COMMANDS[] = {
             .details = "Jobs listen with --event NAME. Unless a job sets --rate or --throttle, events start "
                        "it at most 60 "
                        "times an hour."),
+    COMMAND("hook", commands_hook, "add JOB|list|set JOB|rotate JOB|rm JOB", 1, 2,
+            "start a job with an HTTP request (webhook)", .example = "hook add deploy --field ref",
+            COMMAND_OPTIONS(HOOK),
+            .details =
+                "`hook add` prints a secret URL, once. A POST to it starts the job with the body in "
+                "KATYDID_EVENT_DATA. `hook set` changes the options and keeps the token, `hook rotate` "
+                "replaces the token, and `hook list` counts the refused requests of the last day."),
     COMMAND("retry", commands_retry, "RUN|JOB", 1, 1, "repeat a failed run and continue its chain",
             .example = "retry 41aa --chain", COMMAND_OPTIONS(RETRY),
             .details = "Runs the job as it is defined now, with the old run's due time, event data, files, "

@@ -57,6 +57,8 @@ int commands_top(const struct command_line *line);
 int commands_voters(const struct command_line *line);
 int commands_web(const struct command_line *line);
 int commands_version(const struct command_line *line);
+int commands_hook(const struct command_line *line);
+int commands_schema(const struct command_line *line);
 int commands_notify(const struct command_line *line);
 int commands_why(const struct command_line *line);
 

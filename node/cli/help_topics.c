@@ -116,13 +116,14 @@ static const struct command_option EXIT_CODES[] = {
               "the command failed or was refused. Also: `status` or `doctor` found a problem, or the run of "
               "`run --wait` did not succeed"},
     {"2", .help = "usage error: an unknown command or option, or an invalid value"},
-    {"3", .help = "no agent is reachable in the data directory (--dir)"},
+    {"3", .help = "no agent is reachable in the data directory (--dir) or at --url"},
     {"4",
      .help = "not found: there is no such job, run, node, operator or alert channel, or nothing to import"},
     {"5",
      .help = "partial result: the output is valid but may be incomplete, because a node that has part of the "
              "data is offline or did not answer. For `logs`: part of the output is missing. For `import`: "
              "something could not be converted"},
+    {"6", .help = "drift: `apply --dry-run --exit-code` found jobs that differ from the files"},
     {0},
 };
 

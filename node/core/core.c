@@ -349,6 +349,12 @@ static void handle_output(struct core *core, const struct event *event)
         orphans_hold_output(&core->schedule.orphans, &event->is.output);
 }
 
+static void handle_opened(struct core *core, const struct event *event)
+{
+    if (core->self.is_loaded)
+        peer_input_opened(core, event->is.stream.stream, &event->is.stream.peer, event->is.stream.accepted);
+}
+
 static void handle_event(struct core *core, const struct event *event)
 {
     switch (event->kind) {
@@ -382,6 +388,9 @@ static void handle_event(struct core *core, const struct event *event)
     case EVENT_CONTROL:
         api_request(&core->api, event->is.control.client, &event->is.control.request);
         return;
+    case EVENT_WEBHOOK:
+        api_webhook(&core->api, event->is.webhook);
+        return;
     case EVENT_CONTROL_DRAINED:
         api_drained(&core->api, event->is.control.client);
         return;
@@ -399,9 +408,7 @@ static void handle_event(struct core *core, const struct event *event)
         fleet_send_failed(&core->fleet, &event->is.unsent);
         return;
     case EVENT_STREAM_OPENED:
-        if (core->self.is_loaded)
-            peer_input_opened(core, event->is.stream.stream, &event->is.stream.peer,
-                              event->is.stream.accepted);
+        handle_opened(core, event);
         return;
     case EVENT_STREAM_BYTES:
         peer_input_bytes(core, event->is.stream.stream, event->is.stream.data);
@@ -545,4 +552,14 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;
+}
+
+const struct webhooks *core_webhooks(const struct core *core)
+{
+    return &core->sources.webhooks;
+}
+
+const struct authority_log *core_authority(const struct core *core)
+{
+    return &core->self.authority;
 }

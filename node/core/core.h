@@ -26,4 +26,9 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
 // own periodic work.
 bool core_is_idle(const struct core *core);
 
+// These return the state by which the HTTP threads authenticate requests. It is valid until the next
+// core_step().
+const struct webhooks *core_webhooks(const struct core *core);
+const struct authority_log *core_authority(const struct core *core);
+
 #endif

@@ -104,6 +104,7 @@ void core_free(struct core *core)
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
     member_events_deinit(&core->sources.member_events);
+    webhooks_deinit(&core->sources.webhooks);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);

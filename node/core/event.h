@@ -27,6 +27,7 @@ enum event_kind {
     EVENT_CONTROL_CLOSED, // a control client disconnected
     // A local client has read all replies sent to it so far, so a long listing can continue
     EVENT_CONTROL_DRAINED,
+    EVENT_WEBHOOK,       // a report from the webhook listener
     EVENT_DATAGRAM,      // an encrypted datagram from another node
     EVENT_ADDRESSES,     // this node's own addresses have changed
     EVENT_UNSENT,        // a datagram to this address could not be sent
@@ -166,6 +167,7 @@ struct event {
             uint64_t client;
             struct control_request request;
         } control;
+        const struct webhook_report *webhook; // see triggers/sources/webhooks.h
         struct {
             struct address from;
             struct bytes data;

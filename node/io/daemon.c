@@ -15,6 +15,7 @@
 #include "node/io/control_server.h"
 #include "node/io/daemon_options.h"
 #include "node/io/http/http_thread.h"
+#include "node/io/http/webhook_thread.h"
 #include "node/io/interface_monitor.h"
 #include "node/io/output_reader.h"
 #include "node/io/runner_peer.h"
@@ -38,6 +39,7 @@ enum {
     GAP_REPORT_MS = 200,
     CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
     DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
+    WEBHOOK_RETRY_MS = 60 * 1000,
     DRAIN_POLL_COUNT = 50,
     CLOCK_CHECK_MS = 16 * 1000, // time between checks of the kernel's clock synchronisation status
 };
@@ -54,7 +56,9 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
-    struct http_thread *http_thread; // HTTP thread, or NULL if HTTP is disabled
+    struct http_thread *http_thread;       // HTTP thread, or NULL if HTTP is disabled
+    struct webhook_thread *webhook_thread; // NULL until this node is a gateway
+    uint64_t webhook_retry_ms;             // earliest time for another attempt to start that thread
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
@@ -125,8 +129,9 @@ static void perform(struct daemon *daemon, const struct effect *effect)
         send_frame(daemon, &effect->is.frame);
         return;
     case EFFECT_REPLY:
-        control_server_reply(&daemon->control, effect->is.reply.client, effect->is.reply.message,
-                             effect->is.reply.last);
+        if (!webhook_thread_reply(daemon->webhook_thread, effect->is.reply.client, effect->is.reply.message))
+            control_server_reply(&daemon->control, effect->is.reply.client, effect->is.reply.message,
+                                 effect->is.reply.last);
         return;
     case EFFECT_DATAGRAM:
         if (effect->is.datagram.to.ip_size)
@@ -197,6 +202,7 @@ static void start_serving(struct daemon *daemon)
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
     control_server_start(&daemon->control);
+    http_thread_set_operators(daemon->http_thread, core_authority(daemon->core));
     http_thread_start(daemon->http_thread);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
@@ -287,6 +293,20 @@ static void beat(uv_timer_t *timer)
     memory_tick(now_ms);
 }
 
+static void update_webhooks(struct daemon *daemon, uint64_t now_ms)
+{
+    const struct webhooks *webhooks = core_webhooks(daemon->core);
+    if (webhooks->count && !daemon->webhook_thread && now_ms >= daemon->webhook_retry_ms) {
+        daemon->webhook_retry_ms = now_ms + WEBHOOK_RETRY_MS;
+        daemon->webhook_thread =
+            webhook_thread_open(&daemon->loop, &daemon->feed, &daemon->options.listen.listen[0]);
+        if (!daemon->webhook_thread)
+            process_log(EFFECT_ERROR,
+                        "cannot serve webhooks: failed to create a thread; trying again in a minute");
+    }
+    webhook_thread_update(daemon->webhook_thread, webhooks);
+}
+
 // Runs before the loop blocks: arms the timer for the core's next deadline and flushes store writes.
 static void before_sleep(uv_prepare_t *prepare)
 {
@@ -296,6 +316,8 @@ static void before_sleep(uv_prepare_t *prepare)
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
     http_thread_set_next_due(daemon->http_thread, wall_ms);
+    http_thread_set_operators(daemon->http_thread, core_authority(daemon->core));
+    update_webhooks(daemon, wake_ms);
     store_flush(daemon->store);
     throttle_output(daemon);
     if (daemon->runner.is_idle && !core_is_idle(daemon->core))
@@ -309,6 +331,7 @@ static void close_all(struct daemon *daemon)
 {
     runner_peer_close(&daemon->runner);
     http_thread_close(daemon->http_thread);
+    webhook_thread_close(daemon->webhook_thread);
     control_server_close(&daemon->control);
     tcp_close(&daemon->tcp);
     udp_close(&daemon->udp);

@@ -73,6 +73,7 @@ enum {
     LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208,
     // Once this many bytes are queued on a stream, further replies wait until the peer has read them
     LIMIT_STREAM_BURST_SIZE = 256 * 1024,
+    LIMIT_WEBHOOK_PORT_MIN = 1024, // lower ports are reserved for root
     LIMIT_HANDSHAKE_MS = 5000,
 
     // Files.

@@ -52,6 +52,15 @@
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
         "runs wait or expire (--rate)") \
     ROW(SEE_RUNS, OTHER, "|`katydid runs {job:job}`") \
+    ROW(WEBHOOK_LISTENING, OTHER, "accepts webhook requests on port {port:number}{?version:number}") \
+    ROW(WEBHOOK_NO_LISTENER, OTHER, \
+        "gateway {node} cannot listen on port {port:number}: {error}; choose another with `katydid hook set " \
+        "{job:job} --port N`") \
+    ROW(WEBHOOK_GATEWAY_DENIED, OTHER, \
+        "{node} may not be the webhook's gateway: it is a worker, or outside the labels of the signer's key; " \
+        "use `katydid hook set {job:job} --gateway NODE`") \
+    ROW(WEBHOOK_REFUSED, OTHER, \
+        "webhook requests refused by {node}: {count:number} (HTTP {status:number}: {cause})") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
         "expire (--rate)") \

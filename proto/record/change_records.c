@@ -203,6 +203,8 @@ static const struct codec_field EVENT_FIELDS[] = {
     CODEC_INSTANT(5, struct event_record, expires_ms),
     CODEC_BYTES(6, struct event_record, data, LIMIT_EVENT_DATA_SIZE_MAX),
     CODEC_COUNTER(7, struct event_record, authority_number),
+    CODEC_ANY(660, struct event_record, is_webhook),
+    CODEC_ID_OR_ZERO(661, struct event_record, delivery),
 };
 static const struct codec_record EVENT = {CODEC_ROWS(EVENT_FIELDS, struct event_record),
                                           .descriptor = &katydid__change__event__descriptor};

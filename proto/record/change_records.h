@@ -100,6 +100,8 @@ struct event_record { // kind 0x50: a custom event
     int64_t expires_ms;
     struct bytes data;         // <= LIMIT_EVENT_DATA_SIZE_MAX
     uint64_t authority_number; // 0 for an event that a node signed
+    bool is_webhook;           // a gateway received this for the job of the same name; it fires no other job
+    struct hash delivery;      // equal for repetitions of one webhook request; zero if the sender gave no id
 };
 
 int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;

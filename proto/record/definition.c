@@ -243,6 +243,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
     codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
     codec_check(codec, !definition->event_input || !definition->standard_input);
+    codec_check(codec, !definition->webhook.gateways || definition->webhook.port >= LIMIT_WEBHOOK_PORT_MIN);
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
     codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
@@ -306,6 +307,13 @@ static const struct codec_field FIELDS[] = {
 
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),
+
+    CODEC_ID_OR_ZERO(660, struct definition, webhook.token),
+    CODEC_TEXT_OR_NULL(661, struct definition, webhook.gateways, LIMIT_TEXT_SIZE_MAX),
+    CODEC_NUMBER(662, struct definition, webhook.port, 0, UINT16_MAX),
+    CODEC_ANY(663, struct definition, webhook.is_loopback),
+    CODEC_TEXT_OR_NULL(664, struct definition, webhook.fields, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(665, struct definition, webhook.drops_body),
 
     CONDITIONS_ROW(90, struct definition, when),
     CODEC_LABELS(51, struct definition, where),
@@ -385,6 +393,19 @@ uint32_t definition_rate(const struct definition *definition, const struct defin
     if (!trigger->throttle_ms)
         return DEFINITION_RATE_DEFAULT;
     return (uint32_t)(3600 * UINT64_C(1000) / MAX_OF(trigger->throttle_ms, UINT64_C(1000))) + 1;
+}
+
+const struct definition_trigger *definition_webhook_trigger(const struct definition *definition)
+{
+    for (size_t i = 0; definition->webhook.gateways && i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_EVENT)
+            return &definition->triggers[i];
+    return NULL;
+}
+
+struct hash definition_hash_token(const char *token)
+{
+    return hash_tagged("katydid-webhook-token-1", bytes_of_text(token));
 }
 
 bool definition_allows_name(const struct definition *definition, const char *node)
@@ -485,6 +506,7 @@ struct hash definition_schedule(const struct definition *definition)
     struct definition schedule = {
         .triggers = definition->triggers,
         .trigger_count = definition->trigger_count,
+        .webhook.gateways = definition->webhook.gateways,
         .zone = definition->zone,
         .gap = definition->gap,
         .overlap = definition->overlap,

@@ -144,6 +144,15 @@ struct definition_blackout {
     uint64_t length_ms;
 };
 
+struct definition_webhook { // lets HTTP requests fire the job's first event trigger; zeroed if there is none
+    struct hash token;      // definition_hash_token() of the secret part of the URL
+    const char *gateways;   // comma-separated names of the nodes that accept requests
+    uint32_t port;
+    bool is_loopback;   // the gateways listen on 127.0.0.1 only
+    const char *fields; // comma-separated parts of a request that become the data, or NULL for the whole body
+    bool drops_body;    // the event has no data
+};
+
 struct definition_group { // a concurrency limit shared by jobs of one namespace
                           // (node/core/groups/concurrency_groups.h)
     char name[NAME_SIZE]; // "" if the job is in no group; the other fields are then unset
@@ -206,6 +215,7 @@ struct definition {
     uint64_t due_count;    // maximum number of due times per calendar trigger, or 0 for no limit
     const struct definition_blackout *blackouts;
     size_t blackout_count;
+    struct definition_webhook webhook;
 
     const char *const *argv; // exactly one of `argv` and `shell` is set
     size_t argument_count;
@@ -266,6 +276,10 @@ int64_t definition_catch_up_ms(const struct definition *definition, int64_t peri
 // any of several jobs, the number applies to each of them.
 uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger);
 
+// Returns the trigger that the job's webhook fires, or NULL if the job has no webhook or no event trigger.
+const struct definition_trigger *definition_webhook_trigger(const struct definition *definition);
+struct hash definition_hash_token(const char *token); // the form in which a webhook's token is stored
+
 // Returns true if one of the job's `environment`, `inputs` or `secrets` sets this variable.
 bool definition_sets_variable(const struct definition *definition, const char *variable);
 
@@ -313,7 +327,7 @@ void definition_set_version(struct definition *definition, const struct definiti
 // Returns a hash of the job's settings, without the version metadata. `katydid apply` skips a job whose hash
 // is unchanged.
 struct hash definition_content(const struct definition *definition);
-// Returns a hash of the settings that determine due times: triggers, zone, calendar modifiers and spread.
+// Returns a hash of the settings that determine due times: triggers, gateways, zone, modifiers and spread.
 // When this hash changes, the job's schedule_version increases. Jitter is excluded, because it delays starts
 // without changing due times.
 struct hash definition_schedule(const struct definition *definition);

@@ -16,7 +16,7 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
     struct client client = {0};
     struct control_reply reply;
     int64_t due_ms = 0;
-    if (client_open_quietly(origin->directory, &client)) {
+    if (client_open_again(origin, &client)) {
         client_send(&client,
                     &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = ROW_COUNT_MAX});
         while (client_next(&client, CONTROL_REPLY_RUN, &reply)) {
@@ -115,7 +115,7 @@ struct active_join active_runs_find_join(const struct client *origin, const stru
         struct upstream_runs runs = {0};
         if (before->triggers[i].kind != DEFINITION_AFTER || !before->triggers[i].all)
             continue;
-        if (client_open_quietly(origin->directory, &client))
+        if (client_open_again(origin, &client))
             upstream_runs_find(&client, &(struct upstream_runs_query){.definition = before, .trigger = i},
                                &runs);
         client_close(&client);

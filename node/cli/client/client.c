@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/remote_agent.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
@@ -75,7 +76,10 @@ static int connect_control(const char *directory, int *ret_socket)
 
 int client_open(const struct command_line *line, struct client *ret_client)
 {
-    *ret_client = (struct client){.socket = -1, .directory = location_agent(line)};
+    *ret_client = (struct client){.socket = -1};
+    if (command_line_has(line, "url"))
+        return remote_new(line, &ret_client->remote);
+    ret_client->directory = location_agent(line);
     int error = connect_control(ret_client->directory, &ret_client->socket);
     return error ? fail_connect(ret_client->directory, -error) : COMMAND_DONE;
 }
@@ -84,6 +88,14 @@ bool client_open_quietly(const char *directory, struct client *ret_client)
 {
     *ret_client = (struct client){.socket = -1, .directory = base_copy_text(directory)};
     return connect_control(directory, &ret_client->socket) == 0;
+}
+
+bool client_open_again(const struct client *origin, struct client *ret_client)
+{
+    if (!origin->remote)
+        return client_open_quietly(origin->directory, ret_client);
+    *ret_client = (struct client){.socket = -1, .remote = base_copy(origin->remote, sizeof *origin->remote)};
+    return true;
 }
 
 void client_close(struct client *client)
@@ -96,6 +108,7 @@ void client_close(struct client *client)
     if (client->directory && client->socket >= 0)
         close(client->socket);
     free(client->directory);
+    remote_free(client->remote);
     buffer_deinit(&client->input);
     buffer_deinit(&client->request);
     arena_deinit(&client->arena);
@@ -118,6 +131,18 @@ static void write_request(const struct client *client)
     }
 }
 
+// Fetches the whole response into the input buffer, or ends the request with an error.
+static void exchange_remote(struct client *client, struct bytes request)
+{
+    const int status = remote_exchange(client->remote, request, &client->input);
+    client->is_ended = status != COMMAND_DONE;
+    if (client->is_ended)
+        client->end = (struct control_reply){.kind = CONTROL_REPLY_END,
+                                             .last = true,
+                                             .exit_status = (uint32_t)status,
+                                             .text = client->remote->error};
+}
+
 void client_send(struct client *client, const struct control_request *request)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
@@ -131,7 +156,10 @@ void client_send(struct client *client, const struct control_request *request)
     client->reconnect_count = 0;
     client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
-    write_request(client);
+    if (client->remote)
+        exchange_remote(client, buffer_view(&message));
+    else
+        write_request(client);
 }
 
 // Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
@@ -201,6 +229,9 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
         struct reader reader = reader_of(buffer_view(&client->input));
         (void)reader_bytes(&reader, client->decoded_size);
         uint32_t size = reader_u32(&reader);
+        if (client->remote && (reader.failed || size > reader.rest.size))
+            return fail_request(client,
+                                "the response is incomplete or not from an agent; check --url and the proxy");
         if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX)
             return fail_request(
                 client, "invalid response on the control socket; the agent may be a different version");

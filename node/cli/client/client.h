@@ -19,10 +19,12 @@ typedef bool client_wait(void *context, int socket);
 struct client {
     char *directory; // owned; the node's state directory (DIR)
     int socket;
-    bool no_timeout;     // disables the reply timeout, for commands that stream output or wait for a run
-    bool wants_health;   // looking up a job asks every node about its health, not only the owner
-    bool folds_last;     // looking up a per-node job gives its last run as a whole
-    bool is_own_only;    // an answer came from a worker and covered only its own runs
+    struct remote
+        *remote;       // owned; replaces `directory` and `socket` with --url (remote_agent.h), otherwise NULL
+    bool no_timeout;   // disables the reply timeout, for commands that stream output or wait for a run
+    bool wants_health; // looking up a job asks every node about its health, not only the owner
+    bool folds_last;   // looking up a per-node job gives its last run as a whole
+    bool is_own_only;  // an answer came from a worker and covered only its own runs
     const char *awaited; // what the "waiting for ..." notice names, or NULL to name the agent
     client_wait *wait;   // optional callback that waits for a reply instead of the built-in wait
     void *wait_context;
@@ -44,6 +46,8 @@ struct client {
 int client_open(const struct command_line *line, struct client *ret_client);
 // Connects to the agent in `directory` without printing errors. Call client_close() even after a failure.
 bool client_open_quietly(const char *directory, struct client *ret_client);
+// Like client_open_quietly(), for a second connection to the agent of `origin`.
+bool client_open_again(const struct client *origin, struct client *ret_client);
 // Connects to the Unix socket `name` in `directory`. Returns 0 or -errno and prints nothing.
 int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
 void client_close(struct client *client); // safe on a zeroed struct

@@ -106,7 +106,7 @@ struct print_text last_run_fetch_line(const struct client *origin, const char *j
     struct client client = {0};
     struct control_reply reply;
     size_t size = 0;
-    if (clock_now_ms() <= until_ms && client_open_quietly(origin->directory, &client)) {
+    if (clock_now_ms() <= until_ms && client_open_again(origin, &client)) {
         client_send(&client, &(struct control_request){.kind = CONTROL_LOGS, .job = job, .run = id.text});
         while (client_next(&client, CONTROL_REPLY_LOG, &reply) &&
                (reply.is.log.offset < READ_SIZE_MIN || clock_now_ms() <= until_ms))

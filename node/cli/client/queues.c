@@ -86,7 +86,7 @@ void queues_fetch_extra(const struct client *origin, const char *job, const char
     struct control_reply reply;
     struct client client;
     queues->arena.ceiling = SIZE_MAX;
-    if (client_open_quietly(origin->directory, &client)) {
+    if (client_open_again(origin, &client)) {
         client_send(&client, &(struct control_request){.kind = CONTROL_MEMBERS});
         while (client_next(&client, CONTROL_REPLY_MEMBER, &reply)) {
             const char *name = reply.is.member.name;

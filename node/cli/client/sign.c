@@ -7,6 +7,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -98,9 +99,9 @@ int sign_open(const struct command_line *line, struct client *client, const stru
 {
     struct keystore_key key = {0};
     *ret_signer = (struct signer){.trust = trust};
-    int status = load_key(line, trust, &key);
+    int status = client->remote ? COMMAND_DONE : load_key(line, trust, &key);
     if (status == COMMAND_DONE)
-        status = sign_open_with(&key, trust, ret_signer);
+        status = sign_open_with(client->remote ? &client->remote->key : &key, trust, ret_signer);
     keystore_wipe(&key);
     if (status == COMMAND_DONE)
         status = sync_clock(client, ret_signer);
@@ -257,7 +258,9 @@ int sign_put(struct client *client, const struct bytes *records, size_t count)
     int status = COMMAND_DONE;
     for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
         size_t end = at + batch_length(records + at, count - at);
-        status = put_batch(client, records + at, end - at, end < count && batch % BATCH_DURABLE_COUNT);
+        // A remote client would not notice a restart of the agent, so each of its batches must be durable.
+        status = put_batch(client, records + at, end - at,
+                           !client->remote && end < count && batch % BATCH_DURABLE_COUNT);
         // After a reconnect, start again from the first record, because the restarted agent may have lost
         // batches that were not yet durable.
         at = at && client->reconnect_count ? 0 : end;

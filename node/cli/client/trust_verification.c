@@ -8,6 +8,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -50,9 +51,9 @@ static int add_record(struct trust *trust, const struct pin *pin, struct bytes r
     if (envelope.kind == ENVELOPE_GENESIS && !trust->log.genesis_envelope.size) {
         outcome = authority_log_init(&trust->log, record, &pin->fleet);
         if (outcome)
-            return print_failure(
-                "the agent belongs to a different fleet than the one in DIR/runner/pin (%s); do not trust it",
-                authority_log_outcome_text(outcome));
+            return print_failure("the agent belongs to a different fleet than the one in DIR/runner/pin or, "
+                                 "with --url, in the key file (%s); do not trust it",
+                                 authority_log_outcome_text(outcome));
     } else if (envelope.kind == ENVELOPE_AUTHORITY && trust->log.genesis_envelope.size) {
         outcome = authority_log_add(&trust->log, record, &needed);
         if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
@@ -103,9 +104,12 @@ static int compare_seen(const struct trust *trust)
 
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust)
 {
-    struct pin pin;
+    struct pin pin = {0};
     *ret_trust = (struct trust){0};
-    RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
+    if (client->remote)
+        pin.fleet = client->remote->key.fleet;
+    else
+        RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
     ret_trust->node = node_id_of(&pin.node_key);
     ret_trust->keys = location_keys(line, &pin.fleet);
     ret_trust->cache = signature_cache_open(ret_trust->keys);

@@ -10,9 +10,57 @@
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
 #include "node/ledger/guarantee.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
 
 enum { KEY_COUNT_MAX = 96 };
+
+// ---- collecting errors ----
+
+static int by_place(const void *element, const void *key)
+{
+    const struct job_file_error *a = element, *b = key;
+    if (a->place.line != b->place.line)
+        return a->place.line < b->place.line ? -1 : 1;
+    if (a->place.column != b->place.column)
+        return a->place.column < b->place.column ? -1 : 1;
+    return strcmp(a->text, b->text);
+}
+
+bool job_schema_recover(const struct job_schema_context *context, const struct job_file_error *error)
+{
+    struct job_schema_errors *errors = context->errors;
+    size_t at;
+    if (!errors)
+        return false;
+    errors->total++;
+    if (errors->count < JOB_SCHEMA_ERROR_COUNT_MAX &&
+        !sorted_find(SORTED(errors->items, errors->count, by_place), error, &at))
+        *SORTED_INSERT(errors->items, errors->count, errors->capacity, at) = *error;
+    return true;
+}
+
+static bool recover(const struct job_reading *reading)
+{
+    return job_schema_recover(reading->context, reading->value.error);
+}
+
+static size_t count_errors(const struct job_reading *reading)
+{
+    return reading->context->errors ? reading->context->errors->total : 0;
+}
+
+bool job_schema_check_names(const struct job_schema_context *context, const struct job_file_node *map,
+                            const char *const *names, size_t count, struct job_file_error *ret_error)
+{
+    for (size_t i = 0; i < map->count; i++) {
+        const struct job_file_node one = {.kind = JOB_FILE_MAP, .entries = &map->entries[i], .count = 1};
+        if (!job_value_check_keys(&(struct job_value){.error = ret_error}, &one, names, count) &&
+            !job_schema_recover(context, ret_error))
+            return false;
+    }
+    return true;
+}
 
 // ---- reading the keys listed in job_keys.h ----
 
@@ -31,21 +79,22 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
     const char *names[KEY_COUNT_MAX];
     for (const struct job_key *row = first; row < end; row++)
         names[row - first] = row->subkey;
-    if (!job_value_check_keys(&reading->value, map, names, (size_t)(end - first)))
+    const size_t error_count = count_errors(reading);
+    if (!job_schema_check_names(reading->context, map, names, (size_t)(end - first), reading->value.error))
         return false;
     for (const struct job_key *row = first; row < end; row++) {
         const struct job_file_node *node = job_file_find(map, row->subkey);
-        if (!node && row->flags & JOB_KEY_REQUIRED)
+        if (!node && row->flags & JOB_KEY_REQUIRED && count_errors(reading) == error_count)
             return job_reading_fail(reading, map, "`%s` is missing", row->subkey);
         if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
             node = job_file_scalar(reading->value.arena, row->option.default_text);
         if (!node && row->field->kind == JOB_FIELD_WORDS)
             // If the user lists no kinds of change for the trigger to watch, it fires on the default ones
             reading->trigger->changes = (uint32_t)row->field->max;
-        if (node && !read_row(reading, row, node))
+        if (node && !read_row(reading, row, node) && !recover(reading))
             return false;
     }
-    return true;
+    return count_errors(reading) == error_count;
 }
 
 static bool read_value(struct job_reading *reading, const struct job_key *key,
@@ -69,40 +118,71 @@ static bool read_value(struct job_reading *reading, const struct job_key *key,
     return true;
 }
 
+static bool may_be_default(const struct job_key *key)
+{
+    return key && !key->trigger && !(key->flags & JOB_KEY_PER_JOB);
+}
+
 // Reads the job's own value of `key`, or else the one under `defaults:`.
 static bool read_key(struct job_reading *reading, const struct job_key *key, const struct job_file_node *map)
 {
     const struct job_file_node *node = job_file_find(map, key->name);
     reading->value.error->key = key->name;
-    if (!node && !(node = job_file_find(reading->context->defaults, key->name)))
+    if (!node && may_be_default(key))
+        node = job_file_find(reading->context->defaults, key->name);
+    if (!node)
         return true;
     if (!(key->flags & JOB_KEY_REPEATS))
         return read_value(reading, key, node);
     for (size_t i = 0; job_file_item(node, i); i++)
-        if (!read_value(reading, key, job_file_item(node, i)))
+        if (!read_value(reading, key, job_file_item(node, i)) && !recover(reading))
             return false;
     return job_file_item(node, 0) || job_reading_fail(reading, node, "the list is empty");
+}
+
+// Returns true if the key refers to a trigger that the job has but that was invalid. Reading it would only
+// report that trigger as missing.
+static bool lacks_trigger(const struct job_reading *reading, const struct job_key *key,
+                          const struct job_file_node *map)
+{
+    const char *name = strcmp(key->name, "expires") == 0 ? "at"
+                       : strcmp(key->name, "input") == 0 ? "after"
+                                                         : NULL;
+    return name && job_file_find(map, name) &&
+           !due_count_kind(reading->definition, job_keys_find(name)->trigger);
+}
+
+// Sets the default time zone, which applies unless the job has a `zone` key.
+static void set_default_zone(struct job_reading *reading)
+{
+    char why[ZONE_FILE_WHY_SIZE];
+    const char *zone = reading->context->zone ? reading->context->zone : "UTC";
+    reading->definition->zone = zone;
+    if (!zone_file_open(zone, &reading->zone, why)) {
+        reading->zone = (struct zone_file){"UTC", zone_utc()};
+        reading->definition->zone = "UTC";
+    }
 }
 
 static bool read_keys(struct job_reading *reading, const struct job_file_node *map)
 {
     // The time zone is read before the other keys, because their times depend on it
     const struct job_key *zone = job_keys_find("zone");
-    if (!read_key(reading, zone, map))
-        return false;
+    if (!read_key(reading, zone, map)) {
+        if (!recover(reading))
+            return false;
+        set_default_zone(reading);
+    }
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
-        if (key != zone && !read_key(reading, key, map))
+        if (key != zone && !lacks_trigger(reading, key, map) && !read_key(reading, key, map) &&
+            !recover(reading))
             return false;
     reading->value.error->key = NULL;
     return true;
 }
 
-static bool may_be_default(const struct job_key *key)
-{
-    return key && !key->trigger && !(key->flags & JOB_KEY_PER_JOB);
-}
-
-static bool check_keys(const struct job_value *value, const struct job_file_node *map, bool are_defaults)
+static bool check_keys(const struct job_schema_context *context, const struct job_file_node *map,
+                       bool are_defaults, struct job_file_error *ret_error)
 {
     const char *names[KEY_COUNT_MAX];
     size_t count = 0;
@@ -111,25 +191,36 @@ static bool check_keys(const struct job_value *value, const struct job_file_node
         if (!are_defaults || may_be_default(key))
             names[count++] = key->name;
     }
-    return job_value_check_keys(value, map, names, count);
+    return job_schema_check_names(context, map, names, count, ret_error);
 }
 
 // ---- checks of the whole job ----
 
-static bool check_triggers(struct job_reading *reading)
+static bool check_trigger(struct job_reading *reading, size_t index)
 {
+    struct definition alone = *reading->definition;
+    alone.triggers += index;
+    alone.trigger_count = 1;
     struct preview preview;
     struct preview_error error;
-    int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
+    int outcome = preview_open_definition(&alone, NULL, &preview, &error);
     if (outcome == 0) {
         preview_close(&preview);
         return true;
     }
     const struct job_key *key = job_keys;
-    while (key->trigger != reading->triggers[error.index].kind)
+    while (key->trigger != reading->triggers[index].kind)
         key++;
     reading->value.error->key = key->name;
-    return job_trigger_fail(reading, reading->trigger_places[error.index], &error.error);
+    return job_trigger_fail(reading, reading->trigger_places[index], &error.error);
+}
+
+static bool check_triggers(struct job_reading *reading)
+{
+    for (size_t i = 0; i < reading->definition->trigger_count; i++)
+        if (!check_trigger(reading, i) && !recover(reading))
+            return false;
+    return true;
 }
 
 // Returns an upper bound on the encoded size of `node`. The recursion is limited by the maximum nesting depth
@@ -214,18 +305,6 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
     return true;
 }
 
-// Sets the default time zone, which applies unless the job has a `zone` key.
-static void set_default_zone(struct job_reading *reading)
-{
-    char why[ZONE_FILE_WHY_SIZE];
-    const char *zone = reading->context->zone ? reading->context->zone : "UTC";
-    reading->definition->zone = zone;
-    if (!zone_file_open(zone, &reading->zone, why)) {
-        reading->zone = (struct zone_file){"UTC", zone_utc()};
-        reading->definition->zone = "UTC";
-    }
-}
-
 bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
                      struct arena *arena, struct job_schema_job *job, struct job_file_error *ret_error)
 {
@@ -246,16 +325,22 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
     arena->ceiling = SIZE_MAX;
     job->definition.triggers = triggers;
     set_default_zone(&reading);
-    bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
-                   fill_user(&reading, map) && check_triggers(&reading);
+    const size_t error_count = count_errors(&reading);
+    bool is_read = check_keys(context, map, false, ret_error) && read_keys(&reading, map);
+    // Keys are checked against each other only if all are valid, because an invalid one looks as if it were
+    // missing.
+    const bool has_valid_keys = count_errors(&reading) == error_count;
+    is_read = is_read && (!has_valid_keys || fill_user(&reading, map) || recover(&reading)) &&
+              check_triggers(&reading);
     // The zone does not matter to this job, so store UTC to get the same definition on any machine.
     if (!job->has_zone && !job->needs_zone)
         job->definition.zone = "UTC";
-    is_read = is_read && check_guarantee(&reading, map) && check_job(&reading, map);
+    is_read = is_read && has_valid_keys && (check_guarantee(&reading, map) || recover(&reading)) &&
+              check_job(&reading, map);
     job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;
-    return is_read;
+    return is_read && count_errors(&reading) == error_count;
 }
 
 bool job_schema_may_be_default(const char *key)
@@ -263,10 +348,10 @@ bool job_schema_may_be_default(const char *key)
     return may_be_default(job_keys_find(key));
 }
 
-bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
+bool job_schema_check_defaults(const struct job_file_node *defaults, const struct job_schema_context *context,
                                struct job_file_error *ret_error)
 {
-    struct job_value value = {arena, ret_error};
+    struct job_value value = {.error = ret_error};
     return job_value_is(&value, defaults, JOB_FILE_MAP, "a map of keys") &&
-           check_keys(&value, defaults, true);
+           check_keys(context, defaults, true, ret_error);
 }

@@ -25,12 +25,21 @@ struct job_schema_job {
     bool is_join_pending, is_join_undecided; // see validate/join_key.h
 };
 
+enum { JOB_SCHEMA_ERROR_COUNT_MAX = 1000 };
+
+struct job_schema_errors {        // the errors of one file
+    struct job_file_error *items; // owned; distinct, in file order
+    size_t count, capacity;
+    size_t total; // including repetitions, and errors beyond JOB_SCHEMA_ERROR_COUNT_MAX
+};
+
 struct job_schema_context {
     const struct job_file_node *defaults; // the `defaults:` map, or NULL
     const char *zone;                     // default time zone, or NULL for UTC
     const char *user;                     // default user, or NULL if the job must name one
     const char *user_hint;                // error message for a missing user
     int64_t now_ms;                       // current time; by default, `every` intervals are counted from it
+    struct job_schema_errors *errors;     // collects all errors; if NULL, reading stops at the first
 };
 
 // Builds `job` from the keys in `map`. Checks everything that does not need the fleet: triggers compile, user
@@ -39,9 +48,16 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
                      struct arena *arena, struct job_schema_job *job,
                      struct job_file_error *ret_error) WARN_UNUSED;
 
+// Adds `error` to the context's list, if it has one. Returns true if so, and reading should continue.
+bool job_schema_recover(const struct job_schema_context *context, const struct job_file_error *error);
+// Checks that `map` has only the keys in `names`. Returns false and fills *ret_error if reading must stop.
+bool job_schema_check_names(const struct job_schema_context *context, const struct job_file_node *map,
+                            const char *const *names, size_t count,
+                            struct job_file_error *ret_error) WARN_UNUSED;
+
 bool job_schema_may_be_default(const char *key);
-// Returns false and fills *ret_error if `defaults` has a key that is not allowed under `defaults:`.
-bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
+// Like job_schema_check_names(), for the keys that are allowed under `defaults:`.
+bool job_schema_check_defaults(const struct job_file_node *defaults, const struct job_schema_context *context,
                                struct job_file_error *ret_error) WARN_UNUSED;
 
 #endif

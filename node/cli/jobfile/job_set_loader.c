@@ -86,13 +86,13 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
 }
 
 static bool check_head(const struct job_value *value, const struct job_file_node *root,
-                       char ret_namespace[NAME_SIZE])
+                       const struct job_schema_context *context, char ret_namespace[NAME_SIZE])
 {
     const char *keys[JOB_KEYS_TOP_LEVEL_COUNT];
     for (size_t i = 0; i < COUNT_OF(keys); i++)
         keys[i] = job_keys_top_level[i].name;
     if (!job_value_is(value, root, JOB_FILE_MAP, "a map that begins with `katydid: 1`") ||
-        !job_value_check_keys(value, root, keys, COUNT_OF(keys)))
+        !job_schema_check_names(context, root, keys, COUNT_OF(keys), value->error))
         return false;
     const struct job_file_node *version = job_file_find(root, "katydid"),
                                *name = job_file_find(root, "namespace"),
@@ -103,8 +103,9 @@ static bool check_head(const struct job_value *value, const struct job_file_node
     if (version->kind != JOB_FILE_SCALAR || strcmp(version->text, "1") != 0)
         return job_file_fail(value->error, version->place, "this version reads job files of version 1 only");
     snprintf(ret_namespace, NAME_SIZE, "main");
-    return (!name || job_value_name(value, name, ret_namespace)) &&
-           (!defaults || job_schema_check_defaults(defaults, value->arena, value->error));
+    return (!name || job_value_name(value, name, ret_namespace) ||
+            job_schema_recover(context, value->error)) &&
+           (!defaults || job_schema_check_defaults(defaults, context, value->error));
 }
 
 bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema_context *context,
@@ -113,7 +114,8 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
     struct job_file_node *root;
     struct job_value value = {&set->arena, ret_error};
     char namespace_name[NAME_SIZE];
-    if (!job_file_parse(text, &set->arena, &root, ret_error) || !check_head(&value, root, namespace_name))
+    if (!job_file_parse(text, &set->arena, &root, ret_error) ||
+        !check_head(&value, root, context, namespace_name))
         return false;
     const struct job_file_node *jobs = job_file_find(root, "jobs");
     struct job_schema_context with_defaults = *context;
@@ -126,7 +128,8 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
     if (!job_value_is(&value, jobs, JOB_FILE_MAP, "a map from names to jobs"))
         return false;
     for (size_t i = 0; i < jobs->count; i++) {
-        if (!add_job(set, &jobs->entries[i], namespace_name, &with_defaults, ret_error))
+        if (!add_job(set, &jobs->entries[i], namespace_name, &with_defaults, ret_error) &&
+            !job_schema_recover(context, ret_error))
             return false;
     }
     return true;
@@ -166,6 +169,19 @@ static void warn_dst_times(const struct job_set *set, size_t first, const char *
     }
 }
 
+static void print_errors(const struct job_schema_errors *errors, const char *path)
+{
+    for (size_t i = 0; i < errors->count; i++) {
+        const struct job_file_error *error = &errors->items[i];
+        if (error->place.line)
+            print_failure("%s:%zu:%zu: %s", path, error->place.line, error->place.column, error->text);
+        else
+            print_failure("%s: %s", path, error->text);
+    }
+    if (errors->count == JOB_SCHEMA_ERROR_COUNT_MAX)
+        print_failure("%s: only the first %d errors are listed", path, JOB_SCHEMA_ERROR_COUNT_MAX);
+}
+
 int job_set_add_file(struct job_set *set, const char *path, const struct job_schema_context *context)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -173,13 +189,28 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     size_t first = set->job_count;
     const char *name = strcmp(path, "-") == 0 ? "stdin" : path;
     RETURN_IF_ERROR(job_set_read_text(path, &text));
-    if (!job_set_add(set, buffer_view(&text), context, &error))
-        return error.place.line
-                   ? print_failure("%s:%zu:%zu: %s", name, error.place.line, error.place.column, error.text)
-                   : print_failure("%s: %s", name, error.text);
+    struct job_schema_errors errors = {0};
+    struct job_schema_context collecting = *context;
+    collecting.errors = &errors;
+    if (!job_set_add(set, buffer_view(&text), &collecting, &error))
+        job_schema_recover(&collecting, &error);
+    print_errors(&errors, name);
+    free(errors.items);
+    if (errors.count)
+        return COMMAND_FAILED;
     warn_default_zone(set, first, name);
     warn_dst_times(set, first, name);
     return COMMAND_DONE;
+}
+
+int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
+                      const struct job_schema_context *context)
+{
+    int status = COMMAND_DONE;
+    for (size_t i = 0; i < count; i++)
+        if (job_set_add_file(set, paths[i], context) != COMMAND_DONE)
+            status = COMMAND_FAILED;
+    return status;
 }
 
 static int compare_group_names(const struct definition *a, const struct definition *b)

@@ -14,12 +14,17 @@ struct job_set {
 
 void job_set_deinit(struct job_set *set); // safe on a zeroed struct
 
-// Parses the text of a job file and adds its jobs. Returns false and fills *ret_error on failure.
+// Parses the text of a job file and adds its jobs. Returns false and fills *ret_error on failure. If the
+// context collects errors, only one that ends the reading is a failure.
 bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema_context *context,
                  struct job_file_error *ret_error) WARN_UNUSED;
 // Adds the jobs of a file, or of stdin for "-". Returns a command_status and prints errors to stderr.
 int job_set_add_file(struct job_set *set, const char *path,
                      const struct job_schema_context *context) WARN_UNUSED;
+
+// Adds the valid jobs of all files, and prints the errors of all files.
+int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
+                      const struct job_schema_context *context) WARN_UNUSED;
 
 bool job_set_has_namespace(const struct job_set *set, const char *namespace_name);
 bool job_set_has_job(const struct job_set *set, const char *namespace_name, const char *name);

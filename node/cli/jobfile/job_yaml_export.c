@@ -66,12 +66,23 @@ bool job_yaml_can_print(const struct definition *definition)
            definition_decode(buffer_view(&body), &arena, &again) == 0;
 }
 
+// A webhook is no key (validate/job_webhook.h), but whoever reads or signs the job must see it.
+static void print_webhook(const struct definition_webhook *webhook, struct buffer *out)
+{
+    if (!webhook->gateways)
+        return;
+    buffer_add_text(out, "    # webhook on ");
+    yaml_writer_comment(out, webhook->gateways);
+    buffer_add_format(out, ", port %u; set by `katydid hook`, not by this file\n", webhook->port);
+}
+
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
     buffer_add_text(out, "  ");
     yaml_writer_value(out, name);
     buffer_add_text(out, ":\n");
+    print_webhook(&definition->webhook, out);
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key)) {
         value.size = 0;
         if (key->trigger)

@@ -183,6 +183,7 @@ static bool is_path_changed(const struct cycle_job *start, const struct cycle_jo
 
 int cycle_check_guarantees(struct cycle *cycle)
 {
+    int status = COMMAND_DONE;
     char path[CYCLE_TEXT_SIZE];
     for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));) {
         if (!job->is_at_most_once || cycle_find(cycle, job->name, path))
@@ -190,12 +191,12 @@ int cycle_check_guarantees(struct cycle *cycle)
         // A search that finds no cycle has queued every upstream job.
         for (const struct cycle_job *upstream = job->queued; upstream; upstream = upstream->queued)
             if (upstream->undated_kind && is_path_changed(job, upstream))
-                return print_failure("at-most-once job %s cannot depend on %s, whose %s trigger has no time "
-                                     "that all nodes agree on; let that job emit an event instead",
-                                     name_short_job(job->name), name_short_job(upstream->name),
-                                     upstream->undated_kind);
+                status = print_failure(
+                    "at-most-once job %s cannot depend on %s, whose %s trigger has no time "
+                    "that all nodes agree on; let that job emit an event instead",
+                    name_short_job(job->name), name_short_job(upstream->name), upstream->undated_kind);
     }
-    return COMMAND_DONE;
+    return status;
 }
 
 bool cycle_needs_table(const struct session *session, const struct definition *definition)

@@ -367,6 +367,7 @@ int join_key_choose(struct job_schema_job *jobs, size_t count, struct session *s
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < jobs[i].definition.trigger_count; k++)
             jobs[i].is_join_pending |= is_join(&jobs[i].triggers[k]);
+    int result = COMMAND_DONE;
     // Joins that depend on each other stay pending; the caller refuses the cycle
     for (bool has_progress = true; has_progress;) {
         has_progress = false;
@@ -374,10 +375,12 @@ int join_key_choose(struct job_schema_job *jobs, size_t count, struct session *s
             int status = job->is_join_pending ? choose_all(&shared, job) : POSTPONED;
             if (status == POSTPONED)
                 continue;
-            RETURN_IF_ERROR(status);
+            if (status != COMMAND_DONE && session) // the agent may be the cause, which every job would report
+                return status;
+            result = status == COMMAND_DONE ? result : status;
             job->is_join_pending = false;
             has_progress = true;
         }
     }
-    return COMMAND_DONE;
+    return result;
 }

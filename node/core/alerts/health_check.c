@@ -17,6 +17,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
@@ -366,6 +367,19 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     }
 }
 
+// Reports a problem of the job's webhook on this gateway, unless the job has a worse one.
+static void check_webhook(const struct schedule *schedule, const struct job *job, struct health_check *ret)
+{
+    if (!job->spec.has_webhook || job->spec.is_paused || health_is_bad(ret->summary.state))
+        return;
+    const int64_t since_ms = webhooks_find_problem(schedule->sources, job->name, &ret->problem);
+    if (!since_ms)
+        return;
+    ret->summary.state = HEALTH_PROBLEM;
+    ret->summary.since_ms = since_ms;
+    ret->summary.is_outage = false;
+}
+
 void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
                       struct health_check *ret)
 {
@@ -375,6 +389,7 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
         return;
     }
     check_job(schedule, job, audience, ret);
+    check_webhook(schedule, job, ret);
     if (!job->spec.is_per_node || job->spec.is_paused || audience == HEALTH_FOR_ALERTS)
         return;
     check_offline_nodes(schedule, job, audience, ret);

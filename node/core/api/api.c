@@ -12,6 +12,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_targets.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/history_page.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/peer/message.h"
@@ -250,6 +251,7 @@ void api_tick(struct api *api)
     }
     if (api->self->storage == EVENT_STORAGE_FULL)
         end_unsaved_requests(api);
+    webhooks_tick(api->ingest->sources);
     api_summaries_tick(api);
 }
 

@@ -26,6 +26,7 @@ struct message_health;
 struct message_list;
 struct message_metrics;
 struct owner_rank;
+struct webhook_report;
 
 struct api_missed {          // a pass over the per-node jobs in search of missed tasks (api_missed_tasks.c)
     uint64_t returned_ms;    // monotonic time at which a return was last noticed
@@ -64,6 +65,8 @@ bool api_find_nodes(struct api *api, uint64_t client, const struct control_reque
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope);
 
 void api_request(struct api *api, uint64_t client, const struct control_request *request);
+// Handles a report of the webhook listener. A delivery is answered like CONTROL_EMIT, once it is durable.
+void api_webhook(struct api *api, const struct webhook_report *report);
 void api_drained(struct api *api, uint64_t client); // called when the client has read all pending replies
 // Continues the requests whose poll timer has expired; called after every event
 void api_tick(struct api *api);

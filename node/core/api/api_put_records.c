@@ -9,6 +9,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/webhooks.h"
 #include "proto/record/change_records.h"
 #include "proto/record/signed_envelope.h"
 
@@ -131,6 +132,20 @@ static bool read_event(const struct control_request *request, struct event_recor
            ret_event->data.size <= LIMIT_EVENT_DATA_SIZE_MAX;
 }
 
+static void reply_when_stored(struct api *api, uint64_t client, const struct ingest_result *result,
+                              enum control_put_outcome outcome)
+{
+    struct answer *answer = answer_new(api->answers, client,
+                                       &(struct control_request){.kind = CONTROL_EMIT, .job = "", .run = ""});
+    answer->stage = ANSWER_STORING;
+    answer->puts = base_alloc(1, sizeof *answer->puts);
+    answer->puts[answer->put_count++] =
+        (struct control_put){.record = result->id.hash, .outcome = outcome, .text = base_copy_text("")};
+    answer->ticket = result->ticket;
+    if (answer->ticket <= api->self->settled_ticket)
+        api_put_done(api, answer);
+}
+
 void api_emit(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct event_record event;
@@ -142,10 +157,33 @@ void api_emit(struct api *api, uint64_t client, const struct control_request *re
         answer_last(api->answers, client, 1, "%s", result.text);
         return;
     }
-    struct answer *answer = answer_new(api->answers, client, request);
-    answer->stage = ANSWER_STORING;
-    answer->puts = base_alloc(1, sizeof *answer->puts);
-    answer->puts[answer->put_count++] = (struct control_put){
-        .record = result.id.hash, .outcome = CONTROL_PUT_ADDED, .text = base_copy_text("")};
-    answer->ticket = result.ticket;
+    reply_when_stored(api, client, &result, CONTROL_PUT_ADDED);
+}
+
+void api_webhook(struct api *api, const struct webhook_report *report)
+{
+    struct trigger_sources *sources = api->ingest->sources;
+    if (report->kind == WEBHOOK_LISTENER) {
+        webhooks_on_listener(sources, report);
+        return;
+    }
+    if (report->kind == WEBHOOK_REFUSALS) {
+        webhooks_count(sources, report->job, report->outcome, report->count);
+        return;
+    }
+    struct event_record event;
+    // The event of a duplicate may not be on disk yet, so its reply waits for all pending writes.
+    struct ingest_result result = {.ticket = api->self->outbox.ticket};
+    enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
+                                   : refuse_event(api)                      ? WEBHOOK_UNAVAILABLE
+                                                       : webhooks_admit(sources, report, &event);
+    if (outcome == WEBHOOK_ACCEPTED && emit(api, &event, &result) != 0)
+        outcome = WEBHOOK_TOO_MANY_EVENTS;
+    if (outcome == WEBHOOK_ACCEPTED || outcome == WEBHOOK_DUPLICATE) {
+        reply_when_stored(api, report->client, &result,
+                          outcome == WEBHOOK_ACCEPTED ? CONTROL_PUT_ADDED : CONTROL_PUT_KNOWN);
+        return;
+    }
+    webhooks_count(sources, report->job, outcome, 1);
+    answer_last(api->answers, report->client, WEBHOOK_EXIT_BASE + (uint32_t)outcome, "%s", "");
 }

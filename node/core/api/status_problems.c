@@ -444,6 +444,9 @@ static bool has_next_step(const char *problem)
                                              REASON_HEALTH_REPORTS_DROPPED,
                                              REASON_NO_MAJORITY,
                                              REASON_NO_VOTERS,
+                                             REASON_WEBHOOK_NO_LISTENER,
+                                             REASON_WEBHOOK_GATEWAY_DENIED,
+                                             REASON_WEBHOOK_REFUSED,
                                              REASON_NO_PEER_ONLINE,
                                              REASON_SECRET_NOT_SEALED};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)

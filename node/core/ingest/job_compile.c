@@ -296,6 +296,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.definition_id = row->active->id.hash;
     job->spec.signer = table_record_signer(row->active);
     job->spec.schedule_version = definition->schedule_version;
+    job->spec.has_webhook = definition->webhook.gateways != NULL;
+    webhooks_on_job(&ingest->sources->webhooks, job);
     job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     update_dependencies(ingest, job, definition);
     job->spec.needs_clock = needs_clock(definition);
@@ -363,6 +365,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     struct job *job = row->active ? jobs_get(ingest->jobs, name) : jobs_find(ingest->jobs, name);
     if (!job)
         return;
+    webhooks_on_job(&ingest->sources->webhooks, job);
     int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX) {
         dropped_end_schedule(ingest->schedule, job, !row->active || row->incarnation != job->incarnation);

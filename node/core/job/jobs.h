@@ -180,8 +180,9 @@ struct job_spec {
     bool needs_clock;    // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
-    bool has_dependencies;    // at least one trigger depends on other jobs (sources/job_completions.h)
-    bool had_dependencies;    // a version that was recently replaced had such a trigger
+    bool has_webhook;
+    bool has_dependencies; // at least one trigger depends on other jobs (sources/job_completions.h)
+    bool had_dependencies; // a version that was recently replaced had such a trigger
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
     bool is_at_most_once;

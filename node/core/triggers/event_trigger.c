@@ -24,6 +24,15 @@
 #include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+enum {
+    // How long each node of a `spread: all` job waits for another gateway's copy of a delivery, so that all
+    // nodes choose the same one
+    COPY_WAIT_MS = 2000,
+    EXPIRED_MS = 120 * 1000, // an event that expired longer ago than this is kept only for its delivery id
+};
+
 // --- matching events to a trigger ---
 
 static bool is_from(const struct self *self, const struct definition *definition,
@@ -36,9 +45,53 @@ static bool is_from(const struct self *self, const struct definition *definition
            directory_node_fires(node, definition, trigger);
 }
 
+static bool is_from_gateway(const struct self *self, const struct definition *definition,
+                            const struct definition_trigger *trigger, const struct event_set_item *item)
+{
+    return item->is_webhook && directory_node_delivers(directory_find(&self->directory, &item->signer),
+                                                       item->name, definition, trigger);
+}
+
+// Returns true if a gateway accepted the same delivery earlier. Two gateways both accept one if neither has
+// the other's event yet.
+static bool is_repetition(const struct self *self, const struct definition *definition,
+                          const struct definition_trigger *trigger, const struct event_set_item *item)
+{
+    for (const struct event_set_item *copy = item->next_copy; copy != item; copy = copy->next_copy) {
+        const bool is_earlier = copy->stamp != item->stamp
+                                    ? copy->stamp < item->stamp
+                                    : id_compare(&copy->id, &item->id, sizeof item->id) < 0;
+        if (is_earlier && is_from_gateway(self, definition, trigger, copy))
+            return true;
+    }
+    return false;
+}
+
+// Returns true if a later copy of the delivery arrived first and has a run, or if an earlier one may still
+// arrive.
+static bool yields_to_copy(struct schedule *schedule, const struct job *job, uint16_t trigger,
+                           const struct event_set_item *item)
+{
+    if (!item->is_webhook || hash_is_zero(&item->delivery))
+        return false;
+    for (const struct event_set_item *copy = item->next_copy; copy != item; copy = copy->next_copy)
+        if (copy->is_webhook && cause_is_known(schedule->sources, job, trigger, &copy->id.hash))
+            return true;
+    const int64_t wait_ms = stamp_wall_ms(item->stamp) + COPY_WAIT_MS - schedule->self->wall_ms;
+    if (wait_ms <= 0 || !job->spec.is_per_node ||
+        !strchr(jobs_definition(schedule->jobs, job)->webhook.gateways, ','))
+        return false;
+    sources_check_at(schedule->sources, schedule->self->now_ms + (uint64_t)wait_ms);
+    return true;
+}
+
 bool event_trigger_matches(const struct self *self, const struct definition *definition,
                            const struct definition_trigger *trigger, const struct event_set_item *event)
 {
+    if (event->is_webhook)
+        return event->expires_ms > self->wall_ms - EXPIRED_MS &&
+               is_from_gateway(self, definition, trigger, event) &&
+               !is_repetition(self, definition, trigger, event);
     return !event->is_denied && name_glob(trigger->name, event->name) &&
            is_from(self, definition, trigger, event);
 }
@@ -96,7 +149,7 @@ static void collect_matches(struct schedule *schedule, struct job *job, uint16_t
     ret->count = 0;
     for (size_t i = 0; i < set->count; i++) {
         const struct event_set_item *item = set->items[i];
-        if (!matches_event(schedule, job, trigger, item) ||
+        if (!matches_event(schedule, job, trigger, item) || yields_to_copy(schedule, job, trigger, item) ||
             blackout_skip_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
             continue;
         ret->events[ret->count] = item;

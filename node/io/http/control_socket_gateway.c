@@ -224,7 +224,8 @@ static void resume_writing(struct gateway_exchange *exchange)
 static void finish(struct gateway_exchange *exchange, struct control_reply *last)
 {
     const struct format *format = exchange->call.route->format;
-    struct http_head head = head_of(exchange, exchange->has_started ? 200 : status_of(exchange, last));
+    struct http_head head =
+        head_of(exchange, exchange->has_started || format->is_tunnel ? 200 : status_of(exchange, last));
     if (head.status != 200 && format != &format_json) {
         format = &format_json;
         head.type = format->type;

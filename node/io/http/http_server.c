@@ -38,7 +38,7 @@ struct http_client {
     uv_shutdown_t shutdown;
     llhttp_t parser;
     enum state state;
-    bool is_trusted, is_being_parsed, has_begun, is_in_value, is_complete, keep_alive, is_chunked;
+    bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
     uint64_t deadline_ms; // timeout in the states READING and CLOSING
     uint64_t progress_ms; // last time the client accepted output or had none pending
     size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
@@ -296,6 +296,8 @@ void http_refuse(struct http_client *client, unsigned status, const char *format
 static int add_to_head(llhttp_t *parser, const char *data, size_t size, bool is_value)
 {
     struct http_client *client = parser->data;
+    if (client->has_head) // trailers of a chunked body are ignored
+        return 0;
     if (client->is_in_value != is_value)
         buffer_add_u8(&client->head, 0);
     client->is_in_value = is_value;
@@ -321,6 +323,7 @@ static int on_begin(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
     client->is_in_value = true; // the request target is stored like a header value
+    client->has_head = false;
     buffer_clear(&client->head);
     return 0;
 }
@@ -330,8 +333,7 @@ static const char *next_string(const char *text)
     return text + strlen(text) + 1;
 }
 
-// Returns the header's value, "" if it is absent, or NULL if it occurs more than once.
-static const char *find_header(const struct http_client *client, const char *wanted)
+const char *http_find_header(const struct http_client *client, const char *wanted)
 {
     const char *start = (const char *)client->head.data, *end = start + client->head.size, *found = "";
     size_t count = 0;
@@ -348,33 +350,52 @@ static const char *find_header(const struct http_client *client, const char *wan
 // bytes.
 static struct http_request request_of(const struct http_client *client, char *path)
 {
-    const char *target = (const char *)client->head.data, *encodings = find_header(client, "Accept-Encoding");
-    const char *types = find_header(client, "Accept");
+    const char *target = (const char *)client->head.data,
+               *encodings = http_find_header(client, "Accept-Encoding");
+    const char *types = http_find_header(client, "Accept");
     size_t size = strcspn(target, "?");
     memcpy(path, target, size);
     path[size] = 0;
     return (struct http_request){.method = llhttp_method_name((llhttp_method_t)client->parser.method),
                                  .path = path,
                                  .query = target + size + (target[size] == '?'),
-                                 .host = find_header(client, "Host"),
-                                 .origin = find_header(client, "Origin"),
-                                 .authorization = find_header(client, "Authorization"),
+                                 .host = http_find_header(client, "Host"),
+                                 .origin = http_find_header(client, "Origin"),
+                                 .authorization = http_find_header(client, "Authorization"),
                                  .accept = types ? types : "",
                                  .accept_encoding = encodings ? encodings : "",
                                  .body = buffer_view(&client->body)};
 }
 
+// Reserves memory for `size` more bytes of the body, or refuses the request.
 static void expect_body(struct http_client *client, uint64_t size)
 {
-    if (size > (client->is_trusted ? HTTP_BODY_SIZE_MAX : 0)) {
+    struct http *http = client->http;
+    const bool is_too_large = size > (client->is_trusted ? HTTP_BODY_SIZE_MAX - client->body_usage : 0);
+    if (!is_too_large && http->bodies_size + size <= HTTP_BODIES_SIZE_MAX) {
+        client->body_usage += (size_t)size;
+        http->bodies_size += (size_t)size;
+    } else if (http->refuse_body) {
+        char path[HTTP_HEAD_SIZE_MAX + 1];
+        const struct http_request request = request_of(client, path);
+        http->refuse_body(http, client, &request, is_too_large);
+    } else if (is_too_large) {
         http_refuse(client, 413, "the request body is limited to %d bytes; send fewer records at once",
                     HTTP_BODY_SIZE_MAX);
-    } else if (client->http->bodies_size + size > HTTP_BODIES_SIZE_MAX) {
-        http_refuse(client, 429, "this node is receiving too many uploads; try again in a moment");
     } else {
-        client->body_usage = (size_t)size;
-        client->http->bodies_size += client->body_usage;
+        http_refuse(client, 429, "this node is receiving too many uploads; try again in a moment");
     }
+}
+
+// Asks for the body if the client waits for that (RFC 9110, section 10.1.1).
+static void send_continue(struct http_client *client)
+{
+    const char *expectation = http_find_header(client, "Expect");
+    const size_t size = client->output.size;
+    if (!expectation || strcasecmp(expectation, "100-continue") != 0 || !client->parser.http_minor)
+        return;
+    buffer_add_text(&client->output, "HTTP/1.1 100 Continue\r\n\r\n");
+    send_output(client, size);
 }
 
 static int on_head(llhttp_t *parser)
@@ -383,22 +404,31 @@ static int on_head(llhttp_t *parser)
     char path[HTTP_HEAD_SIZE_MAX + 1];
     buffer_add_u8(&client->head, 0);
     const struct http_request request = request_of(client, path);
-    const char *coding = find_header(client, "Transfer-Encoding");
+    const char *coding = http_find_header(client, "Transfer-Encoding");
+    const bool takes_chunks = client->http->refuse_body && coding && strcasecmp(coding, "chunked") == 0;
+    client->has_head = true;
     if (!request.host || !request.origin || !request.authorization)
         http_refuse(client, 400, "duplicate Host, Origin or Authorization header");
-    else if (!coding || coding[0] || parser->flags & F_CHUNKED)
+    else if (!takes_chunks && (!coding || coding[0] || parser->flags & F_CHUNKED))
         http_refuse(client, 411,
                     "a request body requires Content-Length; Transfer-Encoding is not supported");
     else if (!client->http->admit(client->http, client, &request))
         return -1;
     else if (parser->flags & F_CONTENT_LENGTH)
         expect_body(client, parser->content_length);
-    return client->state == READING ? 0 : -1;
+    if (client->state != READING)
+        return -1;
+    send_continue(client);
+    return 0;
 }
 
 static int on_body(llhttp_t *parser, const char *data, size_t size)
 {
     struct http_client *client = parser->data;
+    if (parser->flags & F_CHUNKED)
+        expect_body(client, size);
+    if (client->state != READING)
+        return -1;
     buffer_add(&client->body, data, size);
     return 0;
 }

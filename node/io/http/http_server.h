@@ -4,8 +4,8 @@
 //
 // Limits against denial of service:
 // - A request must arrive completely within HTTP_REQUEST_MS, however slowly it is sent.
-// - A body is read only from an authenticated client and only with a Content-Length, so the end of a request
-//   is unambiguous.
+// - A body is read only from an authenticated client, and needs a Content-Length unless the server
+//   accepts chunks.
 // - A client that reads nothing for HTTP_STALL_MS is disconnected.
 // - At the connection limit, the oldest unauthenticated client is evicted.
 // - At a buffer limit, unauthenticated clients are evicted first, then the client stalled longest.
@@ -59,6 +59,10 @@ struct http {
     // Checks the request headers. Returns false after sending an error response; the connection then closes.
     bool (*admit)(struct http *http, struct http_client *client, const struct http_request *request);
     void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
+    // Optional. Responds to a request whose body is too large, or for which there is no memory now. Only a
+    // server with this callback accepts chunked bodies.
+    void (*refuse_body)(struct http *http, struct http_client *client, const struct http_request *request,
+                        bool is_too_large);
     uv_tcp_t listener;
     uv_timer_t sweep;
     uv_idle_t idle;              // resumes deferred accepts and pipelined requests
@@ -83,6 +87,10 @@ void http_send(struct http_client *client, struct bytes data);
 void http_end(struct http_client *client);
 // Sends an error response in the API's JSON format.
 void http_refuse(struct http_client *client, unsigned status, const char *format, ...) PRINTF_LIKE(3, 4);
+
+// Returns a header of the current request, "" if it is absent, or NULL if it occurs more than once. Valid
+// only during a callback of struct http.
+const char *http_find_header(const struct http_client *client, const char *wanted);
 
 void http_watch(struct http_client *client, struct http_watcher *watcher);
 void http_trust(struct http_client *client); // marks the client as authenticated

@@ -7,6 +7,7 @@ static const struct {
     const char *text;
 } PHRASES[] = {
     {200, "OK"},
+    {202, "Accepted"},
     {400, "Bad Request"},
     {401, "Unauthorized"},
     {403, "Forbidden"},
@@ -20,6 +21,7 @@ static const struct {
     {429, "Too Many Requests"},
     {431, "Request Header Fields Too Large"},
     {503, "Service Unavailable"},
+    {507, "Insufficient Storage"},
 };
 
 const char *http_status_phrase(unsigned status)

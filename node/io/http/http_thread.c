@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "node/io/http/operator_endpoint.h"
 #include "node/io/http/router.h"
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
@@ -28,6 +29,7 @@ struct http_thread {
     uv_async_t stop;
     uv_prepare_t prepare;
     atomic_uint due_ms; // low bits of the wall time at which the next job is due
+    struct operator_keys operators;
     uv_thread_t thread;
     bool is_started;
     struct control_server *server;
@@ -80,6 +82,12 @@ void http_thread_set_next_due(struct http_thread *thread, int64_t wall_ms)
         atomic_store(&thread->due_ms, (unsigned)wall_ms);
 }
 
+void http_thread_set_operators(struct http_thread *thread, const struct authority_log *log)
+{
+    if (thread)
+        operator_keys_update(&thread->operators, log);
+}
+
 static void serve(void *context)
 {
     struct http_thread *thread = context;
@@ -104,9 +112,11 @@ struct http_thread *http_thread_open(struct control_server *server, const struct
 {
     struct http_thread *thread = base_alloc(1, sizeof *thread);
     char text[ADDRESS_TEXT_SIZE];
-    *thread = (struct http_thread){
-        .router = {.auth = *auth, .gateway = {.connect = connect_to_server, .context = thread}},
-        .server = server};
+    *thread = (struct http_thread){.router = {.auth = *auth,
+                                              .operators = &thread->operators,
+                                              .gateway = {.connect = connect_to_server, .context = thread}},
+                                   .operators.mutex = PTHREAD_MUTEX_INITIALIZER,
+                                   .server = server};
     int result = auth_ensure_token(net_directory, thread->router.auth.token);
     if (result || pipe2(thread->pipe, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&thread->loop)) {
         process_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" AUTH_TOKEN_FILE ": %s",
@@ -153,6 +163,7 @@ static void thread_free(uv_handle_t *handle)
         close(socket);
     close(thread->pipe[0]);
     close(thread->pipe[1]);
+    free(thread->operators.items);
     free(thread);
 }
 

@@ -9,6 +9,7 @@
 #include "node/io/control_server.h"
 #include "node/io/http/http_auth.h"
 
+struct authority_log;
 struct http_thread;
 
 // Starts listening and logs the address; connections wait until http_thread_start. The token is loaded from
@@ -19,6 +20,8 @@ struct http_thread *http_thread_open(struct control_server *server, const struct
 void http_thread_start(struct http_thread *thread);
 // Tells the HTTP thread when the next job is due, so that it can pause briefly around that time.
 void http_thread_set_next_due(struct http_thread *thread, int64_t wall_ms);
+// Passes on the operator keys that may sign requests, if they have changed.
+void http_thread_set_operators(struct http_thread *thread, const struct authority_log *log);
 // Stops the thread. Its memory is freed once the control server's loop has closed the handles.
 void http_thread_close(struct http_thread *thread);
 

@@ -30,6 +30,7 @@ struct format {
     // appends a small piece of the body. It is called again as the client reads, until it returns false.
     bool (*more)(struct format_body *body);
     void (*free_state)(void *state);
+    bool is_tunnel; // the client reads errors from the body, so the status is always 200
 };
 
 extern const struct format format_json, format_events, format_text, format_openmetrics, format_prometheus;

@@ -4,6 +4,7 @@
 
 #include "node/io/http/assets.h"
 #include "node/io/http/openapi.h"
+#include "node/io/http/operator_endpoint.h"
 #include "proto/base/text.h"
 
 #define NO_KEY "the agent has no operator key; run `katydid web` to open a page that signs with your key"
@@ -13,9 +14,16 @@ static bool is_signing_path(const struct http_request *request)
     return text_starts_with(request->path, ROUTER_SIGNING_PATH);
 }
 
+static bool is_operator_path(const struct router *router, const struct http_request *request)
+{
+    return router->operators && strcmp(request->path, OPERATOR_PATH) == 0;
+}
+
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
 {
     struct router *router = CONTAINER_OF(http, struct router, http);
+    if (is_operator_path(router, request)) // no browser can sign, so Host and Origin do not matter
+        return operator_admit(router->operators, client, request);
     bool needs_token = is_signing_path(request) || route_find(request->path);
     if (!auth_admit(&router->auth, client, request, needs_token))
         return false;
@@ -48,6 +56,11 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     const struct route *route = route_find(request->path);
     const char *method = route ? route_method(route) : "GET";
     struct route_call call;
+    if (is_operator_path(router, request)) {
+        if (operator_read(client, request, &call))
+            gateway_call(&router->gateway, client, &call);
+        return;
+    }
     if (is_signing_path(request) && router->serve_signing)
         router->serve_signing(router, client, request);
     else if (is_signing_path(request))

@@ -15,8 +15,9 @@
 
 struct router {
     struct http http;
-    struct auth auth;       // set by the caller
-    struct gateway gateway; // the caller sets its `connect` and `context`
+    struct auth auth;                // set by the caller
+    struct operator_keys *operators; // borrowed; enables operator_endpoint.h unless NULL
+    struct gateway gateway;          // the caller sets its `connect` and `context`
     // Handles authenticated requests under ROUTER_SIGNING_PATH, which sign with an operator key. NULL if
     // signing is unavailable.
     void (*serve_signing)(struct router *router, struct http_client *client,

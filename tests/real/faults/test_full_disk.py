@@ -7,6 +7,7 @@ import subprocess
 import fleet
 import history
 import fleet_case
+import webhook
 
 SIZE = 8 << 20
 
@@ -83,6 +84,17 @@ class Disk(fleet_case.FleetCase):
         jobs = {job["name"]: job for job in self.node.ask("jobs")}
         self.assertTrue(jobs["one"]["paused"])
         self.assertEqual(sorted(jobs), ["after", "one", "three", "tick"])
+
+    def test_webhook_is_refused_and_can_be_repeated(self):
+        self.node.add("job", "--", "true")
+        [url] = self.node.ask("hook", "add", "job")["urls"]
+        self.fill()
+        self.noticed()
+        self.assertEqual(webhook.post(url, "", "Idempotency-Key: 1"), (507, "disk_full"))
+        self.free_space()
+        fleet.wait_until(lambda: webhook.refused(self.node) == {507: 1}, 60, "the refusal is logged")
+        self.assertEqual(webhook.post(url, "", "Idempotency-Key: 1"), (202, "accepted"))
+        fleet.wait_until(lambda: self.node.ended("job", "ok"), 60, "the job runs")
 
     def test_refused_run_does_not_start_later(self):
         self.node.add("job", "--every", "30d", "--", "true")

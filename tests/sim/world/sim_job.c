@@ -209,6 +209,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
                                     .catch_up_spread_ms = job->catch_up_spread_ms,
                                     .jitter_ms = job->jitter_ms,
                                     .blackouts = &shape->blackout,
+                                    .webhook = job->webhook,
                                     .blackout_count = job->blackout_ms ? 1 : 0,
                                     .not_before_ms = job->not_before_ms,
                                     .not_after_ms = job->not_after_ms,

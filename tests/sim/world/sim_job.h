@@ -42,6 +42,7 @@ struct sim_job {
     enum definition_on_lost on_lost;
     enum definition_guarantee guarantee;
     struct conditions when;
+    struct definition_webhook webhook;
     enum definition_spread spread;
     struct task_list batch;
     struct spread parts;

@@ -20,6 +20,7 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
@@ -152,6 +153,7 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
     RETURN_IF_ERROR(job_view_check_supported(view));
+    RETURN_IF_ERROR(job_webhook_keep(job, view, &plan->set.arena));
     RETURN_IF_ERROR(check_replaced(plan, view));
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
@@ -176,6 +178,12 @@ static int plan_job(void *context, const struct job_view *view)
 static int plan_jobs(struct plan *plan)
 {
     size_t count = plan->set.job_count;
+    bool has_pin = false;
+    for (size_t i = 0; i < count; i++)
+        has_pin |= plan->set.jobs[i].definition.node[0] != 0;
+    // plan_job() needs the nodes, and cannot ask for them while the jobs arrive on the same connection.
+    if (has_pin && !directory_next(&plan->session.directory, NULL))
+        RETURN_IF_ERROR(nodes_load(&plan->session));
     struct job_view_names names = {base_alloc(count, NAME_JOB_SIZE), count};
     for (size_t i = 0; i < count; i++) {
         const struct definition *definition = &plan->set.jobs[i].definition;
@@ -297,6 +305,7 @@ static int check_nodes(struct plan *plan)
         if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
+        RETURN_IF_ERROR(job_webhook_check(&plan->session, definition));
         RETURN_IF_ERROR(voter_advice_check_job(&plan->session, definition));
         RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &warnings.nodes));
         warnings_check_local(&warnings, &plan->session, definition);
@@ -474,7 +483,8 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
     warn_never_due(plan);
     if (!is_dry)
         warn_other_nodes(plan);
-    return COMMAND_DONE;
+    return command_line_has(line, "exit-code") && plan->totals[STEP_UNCHANGED] < plan->count ? COMMAND_DRIFT
+                                                                                             : COMMAND_DONE;
 }
 
 static int read_files(const struct command_line *line, struct job_set *set)
@@ -488,8 +498,12 @@ static int read_files(const struct command_line *line, struct job_set *set)
     };
     if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user `%.80s` is not a valid user name", user);
-    for (size_t i = 0; i < line->argument_count; i++)
-        RETURN_IF_ERROR(job_set_add_file(set, line->arguments[i], &context));
+    if (command_line_has(line, "url")) { // this machine's users mean nothing on the nodes
+        context.user = user;
+        context.user_hint =
+            "with --url, specify the job's user: put `user: NAME` in the file, or pass --user NAME";
+    }
+    RETURN_IF_ERROR(job_set_add_files(set, line->arguments, line->argument_count, &context));
     job_set_warn_of_groups(set);
     return COMMAND_DONE;
 }
@@ -501,6 +515,8 @@ int commands_apply(const struct command_line *line)
         return print_usage("--print-records cannot be combined with --dry-run");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
         return print_usage("--yes requires --prune");
+    if (command_line_has(line, "exit-code") && !command_line_has(line, "dry-run"))
+        return print_usage("--exit-code requires --dry-run");
     RETURN_IF_ERROR(read_files(line, &plan.set));
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);

@@ -17,6 +17,7 @@
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/json_schema.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -323,7 +324,12 @@ static int check_cycles(const struct job_set *set)
     const char *job;
     for (size_t i = 0; i < set->job_count; i++)
         cycle_add(&cycle, &set->jobs[i].definition);
-    return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : cycle_check_guarantees(&cycle);
+    int status = cycle_check_guarantees(&cycle);
+    while (cycle_find_any(&cycle, &job, chain)) {
+        status = cycle_refuse(job, chain);
+        cycle_remove(&cycle, job);
+    }
+    return status;
 }
 
 // Warns of secrets that the fleet cannot supply, if an agent runs here. Returns true if there was a warning.
@@ -373,11 +379,19 @@ int commands_check(const struct command_line *line)
     CLEANUP(job_set_deinit) struct job_set set = {0};
     uint32_t max = CHECK_CLASH_DEFAULT;
     RETURN_IF_ERROR(option_count(line, "clash", 1000000, &max));
-    for (size_t i = 0; i < line->argument_count; i++)
-        RETURN_IF_ERROR(job_set_add_file(&set, line->arguments[i], &context));
-    RETURN_IF_ERROR(check_cycles(&set));
+    const int file_status = job_set_add_files(&set, line->arguments, line->argument_count, &context);
+    const int cycle_status = check_cycles(&set);
     RETURN_IF_ERROR(join_key_choose(set.jobs, set.job_count, NULL, &set.arena));
+    RETURN_IF_ERROR(file_status);
+    RETURN_IF_ERROR(cycle_status);
     job_set_warn_of_groups(&set);
     check_all(&set, max, command_line_has(line, "json"), warn_of_secrets(line, &set));
+    return COMMAND_DONE;
+}
+
+int commands_schema(const struct command_line *line)
+{
+    (void)line;
+    json_schema_print();
     return COMMAND_DONE;
 }

@@ -23,6 +23,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
@@ -168,6 +169,7 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 static int check_fleet(struct session *session, const struct definition *definition)
 {
     RETURN_IF_ERROR(cycle_check(session, definition));
+    RETURN_IF_ERROR(job_webhook_check(session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(session, definition));
     return demand_check(session, definition);
 }
@@ -182,7 +184,9 @@ static int apply_edits(struct editing *editing)
     }
     struct job_schema_job *job = &editing->set.jobs[0];
     job_change_keep_anchors(job, &editing->view->signed_.definition);
-    status = join_key_choose(job, 1, editing->session, &editing->set.arena);
+    status = job_webhook_keep(job, editing->view, &editing->set.arena);
+    if (status == COMMAND_DONE)
+        status = join_key_choose(job, 1, editing->session, &editing->set.arena);
     if (status == COMMAND_DONE)
         status = default_rate_choose(job, 1, editing->session);
     if (status != COMMAND_DONE) {
@@ -228,6 +232,7 @@ static int set(const struct command_line *line, struct editing *editing)
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
     RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
+    RETURN_IF_ERROR(job_webhook_keep(&job, editing->view, &editing->set.arena));
     const struct hash wanted = definition_schedule(&job.definition), present = definition_schedule(before);
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));

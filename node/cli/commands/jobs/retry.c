@@ -135,6 +135,8 @@ static bool accepts_event(const struct session *session, const struct event_reco
                                                .authority_number = event->authority_number};
     char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
+    if (event->is_webhook)
+        return directory_node_delivers(node, name, definition, definition_webhook_trigger(definition));
     if (node ? node->is_revoked
              : permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) !=
                    PERMISSION_GRANTED)

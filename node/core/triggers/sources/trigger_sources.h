@@ -19,6 +19,7 @@
 #include "node/core/triggers/sources/open_joins.h"
 #include "node/core/triggers/sources/pending_summaries.h"
 #include "node/core/triggers/sources/stored_joins.h"
+#include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/boot_cause.h"
 #include "proto/base/bytes.h"
 
@@ -36,6 +37,7 @@ struct trigger_sources {
     struct ledger *ledger;
     struct trigger_check check;
     struct custom_events custom_events;
+    struct webhooks webhooks;
     struct member_events member_events;
     struct completions completions;
     struct joins joins;

@@ -261,6 +261,33 @@ static void node_event_must_match_the_trigger_source(void **state)
     support_attack_started(runner, &start);
 }
 
+static void webhook_event_must_come_from_a_gateway_of_its_job(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition_trigger trigger = {.kind = DEFINITION_EVENT, .name = "*", .from = DEFINITION_FROM_ANY};
+    static const char *const JOBS[] = {"none", "elsewhere", "here"}, *const GATEWAYS[] = {NULL, "other",
+                                                                                          "other,node-100"};
+    struct frame_start start;
+    struct event_record event;
+    for (size_t i = 0; i < COUNT_OF(JOBS); i++) {
+        struct definition definition = support_runner_definition(runner, JOBS[i], "true");
+        definition.triggers = &trigger;
+        definition.webhook = (struct definition_webhook){.gateways = GATEWAYS[i], .port = 5281};
+        start = support_attack_define(runner, &definition);
+        start.due_ms = 0;
+        start.cause = FRAME_EVENT;
+        event = deploy_event(JOBS[i % 2]); // the last job gets the event of another
+        event.is_webhook = true;
+        start.cause_record = send_event(runner, &runner->node, &event);
+        support_attack_denied(runner, &start, 4, "does not accept events from");
+    }
+    snprintf(event.name, sizeof event.name, "here");
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "nodes only");
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_started(runner, &start);
+}
+
 static void event_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
@@ -411,6 +438,7 @@ int main(int argc, char **argv)
         TEST(event_with_wrong_name_or_time_is_denied),
         TEST(event_from_unauthorized_signer_is_denied),
         TEST(node_event_must_match_the_trigger_source),
+        TEST(webhook_event_must_come_from_a_gateway_of_its_job),
         TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(unmatched_or_forged_membership_event_is_denied),

@@ -1,0 +1,372 @@
+// the `hook` command: adds, changes, lists and removes webhooks. Each change signs the next version of the
+// job.
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/directory_node.h"
+#include "crdt/scope_match.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/commands.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/table_grid.h"
+#include "node/cli/validate/job_webhook.h"
+#include "node/io/http/http_auth.h"
+#include "node/io/http/webhook_request.h"
+#include "node/os/clock.h"
+#include "proto/record/transient_job.h"
+
+enum { PORT_DEFAULT = 5281, CONFIRM_MS = 20000, POLL_MS = 100, DAY_MS = 24 * 3600 * 1000 };
+
+enum action { ADD, SET, ROTATE, REMOVE, LIST };
+static const char *const ACTIONS[] = {"add", "set", "rotate", "rm", "list"};
+
+// Returns the items of a comma-separated list, which may be NULL, as a JSON array.
+static json_t *split_list(const char *list)
+{
+    json_t *items = json_array();
+    AUTO_FREE char *copy = list ? base_copy_text(list) : NULL;
+    for (char *rest = copy; rest;)
+        json_array_append_new(items, document_text(strsep(&rest, ",")));
+    return items;
+}
+
+// ---- what the gateways have logged ----
+
+struct activity {
+    json_t *states;  // by gateway: the packed reason for the latest state of its port
+    json_t *refused; // by HTTP status: the number of requests
+};
+
+static void activity_deinit(struct activity *activity)
+{
+    json_decref(activity->states);
+    json_decref(activity->refused);
+}
+
+static void add_entry(struct activity *activity, const struct control_log_entry *entry)
+{
+    const enum reason_code code = reason_code(entry->what);
+    if (code == REASON_WEBHOOK_LISTENING || code == REASON_WEBHOOK_NO_LISTENER ||
+        code == REASON_WEBHOOK_GATEWAY_DENIED)
+        json_object_set_new(activity->states, entry->node, document_text(entry->what));
+    if (code != REASON_WEBHOOK_REFUSED)
+        return;
+    const struct print_text status = print_format("%d", (int)reason_number(entry->what, "status"));
+    const uint64_t before = (uint64_t)json_integer_value(json_object_get(activity->refused, status.text));
+    json_object_set_new(activity->refused, status.text,
+                        document_number(before + (uint64_t)reason_number(entry->what, "count")));
+}
+
+// Reads the job's event log after `stamp`. `client->end` then names the nodes that did not answer.
+static struct activity fetch_activity(struct client *client, const char *job, uint64_t stamp)
+{
+    struct activity activity = {json_object(), json_object()};
+    struct control_request request = {.kind = CONTROL_EVENT_LOG, .job = job};
+    struct control_reply reply;
+    for (int64_t next_ms = stamp_wall_ms(stamp); next_ms > request.since_ms; next_ms = client->end.next_ms) {
+        request.since_ms = next_ms;
+        client_send(client, &request);
+        while (client_next(client, CONTROL_REPLY_EVENT_LOG, &reply))
+            if (reply.is.log_entry.stamp > stamp && strcmp(reply.is.log_entry.job, job) == 0)
+                add_entry(&activity, &reply.is.log_entry);
+    }
+    return activity;
+}
+
+// Waits until a gateway serves this version of the job, so that its URL works when the command ends.
+static int confirm_gateway(struct session *session, const struct definition *definition, const char *gateway,
+                           uint64_t deadline_ms)
+{
+    for (int pause_ms = POLL_MS;; pause_ms += POLL_MS) {
+        CLEANUP(activity_deinit)
+        struct activity activity = fetch_activity(&session->client, session->view.job, definition->stamp);
+        const char *state = json_string_value(json_object_get(activity.states, gateway));
+        if (state && reason_code(state) != REASON_WEBHOOK_LISTENING)
+            return print_status(COMMAND_PARTIAL, "the webhook is saved, but %s", reason_text(state).text);
+        if (state && reason_number(state, "version") >= (int64_t)definition->version)
+            return COMMAND_DONE;
+        if (clock_now_ms() >= deadline_ms)
+            return print_status(COMMAND_PARTIAL,
+                                "the webhook is saved, but gateway %s has not confirmed it; it takes effect "
+                                "there once that node is online",
+                                gateway);
+        poll(NULL, 0, pause_ms);
+    }
+}
+
+// ---- list ----
+
+static int collect_webhook(void *list, const struct job_view *view)
+{
+    const struct definition_webhook *webhook = &view->signed_.definition.webhook;
+    if (webhook->gateways)
+        json_array_append_new(list,
+                              json_pack("{s:s, s:o, s:i, s:s, s:s, s:o}", "job", name_short_job(view->job),
+                                        "gateways", split_list(webhook->gateways), "port", (int)webhook->port,
+                                        "listen", webhook->is_loopback ? "loopback" : "network", "data",
+                                        webhook->drops_body ? "none"
+                                        : webhook->fields   ? "fields"
+                                                            : "body",
+                                        "fields", split_list(webhook->fields)));
+    return COMMAND_DONE;
+}
+
+static const char *text_of(const json_t *item, const char *key)
+{
+    return json_string_value(json_object_get(item, key));
+}
+
+static void add_list_cell(struct grid *grid, const json_t *list, const char *if_empty)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(list, i)));
+    buffer_add_u8(&text, 0);
+    grid_add(grid, json_array_size(list) ? (const char *)text.data : if_empty);
+}
+
+static void add_row(struct grid *grid, const json_t *item, json_t *refused)
+{
+    json_auto_t *counts = json_array();
+    for (void *at = json_object_iter(refused); at; at = json_object_iter_next(refused, at))
+        json_array_append_new(counts,
+                              json_sprintf("%lld x HTTP %s", json_integer_value(json_object_iter_value(at)),
+                                           json_object_iter_key(at)));
+    grid_add(grid, text_of(item, "job"));
+    add_list_cell(grid, json_object_get(item, "gateways"), "");
+    grid_add_format(grid, "%s:%lld", text_of(item, "listen"),
+                    json_integer_value(json_object_get(item, "port")));
+    add_list_cell(grid, json_object_get(item, "fields"), text_of(item, "data"));
+    add_list_cell(grid, counts, "none");
+}
+
+// Fails if the last query for the event log did not reach all gateways of the listed webhook.
+static int check_complete(struct client *client, const json_t *item)
+{
+    const json_t *gateways = json_object_get(item, "gateways");
+    for (size_t i = 0; i < client->end.unreachable_count; i++)
+        for (size_t k = 0; k < json_array_size(gateways); k++)
+            if (strcmp(client->end.unreachable[i], json_string_value(json_array_get(gateways, k))) == 0)
+                return print_status(COMMAND_PARTIAL,
+                                    "gateway %s could not be reached; the counts of %s may be incomplete",
+                                    client->end.unreachable[i], text_of(item, "job"));
+    return client->end.unreachable_count ? COMMAND_DONE : client_end(client);
+}
+
+static int list(const struct command_line *line)
+{
+    static const char *const HEADINGS[] = {"JOB", "GATEWAYS", "LISTEN", "~DATA", "REFUSED IN 24H"};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    json_auto_t *items = json_array();
+    int status = COMMAND_DONE;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, collect_webhook, items));
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+        char job[NAME_JOB_SIZE];
+        RETURN_IF_ERROR(job_view_name(text_of(item, "job"), job));
+        CLEANUP(activity_deinit)
+        struct activity activity =
+            fetch_activity(&session.client, job, stamp_of_wall_ms(clock_wall_ms() - DAY_MS));
+        json_object_set(item, "refused", activity.refused);
+        add_row(&grid, item, activity.refused);
+        if (check_complete(&session.client, item) != COMMAND_DONE)
+            status = COMMAND_PARTIAL;
+    }
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:O, s:b}", "items", items, "complete", status == COMMAND_DONE));
+    else if (json_array_size(items))
+        grid_print(&grid, stdout);
+    else
+        print_line("no webhooks; create one with `katydid hook add JOB`");
+    return status;
+}
+
+// ---- options ----
+
+static int append_item(struct arena *arena, const char *option, const char *item, const char **list)
+{
+    if (!*list || !name_is_listed(item, *list))
+        *list = arena_text_format(arena, "%s%s%s", *list ? *list : "", *list ? "," : "", item);
+    return name_is_text(bytes_of_text(*list), LIMIT_TEXT_SIZE_MAX)
+               ? COMMAND_DONE
+               : print_usage("--%s: the values must be UTF-8 text of at most %d bytes together", option,
+                             LIMIT_TEXT_SIZE_MAX);
+}
+
+static int read_gateways(const struct command_line *line, struct session *session, struct arena *arena,
+                         struct definition_webhook *webhook)
+{
+    const char *typed;
+    RETURN_IF_ERROR(nodes_load(session));
+    const struct directory_node *node = directory_find(&session->directory, &session->trust.node);
+    if (command_line_has(line, "gateway"))
+        webhook->gateways = NULL;
+    else if (!webhook->gateways && node)
+        webhook->gateways = node->name;
+    for (size_t i = 0; (typed = command_line_find_nth(line, "gateway", i)); i++) {
+        RETURN_IF_ERROR(nodes_find(session, typed, &node));
+        RETURN_IF_ERROR(append_item(arena, "gateway", node->name, &webhook->gateways));
+    }
+    return webhook->gateways ? COMMAND_DONE : print_usage("choose a node with --gateway");
+}
+
+static int read_options(const struct command_line *line, struct arena *arena,
+                        struct definition_webhook *webhook)
+{
+    const char *listen = command_line_find(line, "listen"), *field;
+    const int data_count = command_line_has(line, "field") + command_line_has(line, "no-body") +
+                           command_line_has(line, "whole-body");
+    RETURN_IF_ERROR(option_count(line, "port", UINT16_MAX, &webhook->port));
+    if (webhook->port < LIMIT_WEBHOOK_PORT_MIN)
+        return print_usage("--port must be at least %d; for a lower port, use a reverse proxy",
+                           LIMIT_WEBHOOK_PORT_MIN);
+    if (listen && strcmp(listen, "network") != 0 && strcmp(listen, "loopback") != 0)
+        return print_usage("--listen %.60s: expected network or loopback", listen);
+    if (listen)
+        webhook->is_loopback = strcmp(listen, "loopback") == 0;
+    if (data_count > 1)
+        return print_usage("choose one of --field, --no-body and --whole-body");
+    if (data_count) {
+        webhook->fields = NULL;
+        webhook->drops_body = command_line_has(line, "no-body");
+    }
+    for (size_t i = 0; (field = command_line_find_nth(line, "field", i)); i++) {
+        if (!field[0] || field[0] == '.' || strpbrk(field, ",[") || strstr(field, ".."))
+            return print_usage("--field `%.60s`: expected one path like ref or commits.0.id, or header:NAME",
+                               field);
+        RETURN_IF_ERROR(append_item(arena, "field", field, &webhook->fields));
+    }
+    return COMMAND_DONE;
+}
+
+// ---- add, set, rotate and rm ----
+
+// Returns the URL of one gateway, with its name as the host if its address is unknown.
+static json_t *url_of(struct session *session, const struct definition_webhook *webhook, const char *gateway,
+                      const char *token)
+{
+    struct print_text host =
+        print_format("%s:%u", webhook->is_loopback ? "127.0.0.1" : gateway, webhook->port);
+    struct control_reply reply;
+    struct address address;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
+        if (!webhook->is_loopback && strcmp(reply.is.member.name, gateway) == 0 &&
+            address_parse(reply.is.member.address, 0, &address)) {
+            address.port = (uint16_t)webhook->port;
+            address_print(&address, host.text);
+        }
+    return json_sprintf("http://%s" WEBHOOK_PATH "%s/%s", host.text, name_short_job(session->view.job),
+                        token);
+}
+
+// Prints the URLs if there is a new `token`, and then waits for the gateways.
+static int report(const struct command_line *line, struct session *session,
+                  const struct definition *definition, const char *token)
+{
+    const char *name = name_short_job(session->view.job);
+    json_auto_t *gateways = split_list(definition->webhook.gateways);
+    json_auto_t *urls = json_array();
+    const bool is_json = command_line_has(line, "json");
+    for (size_t i = 0; token[0] && i < json_array_size(gateways); i++) {
+        json_array_append_new(urls, url_of(session, &definition->webhook,
+                                           json_string_value(json_array_get(gateways, i)), token));
+        if (!is_json)
+            print_line("%s", json_string_value(json_array_get(urls, i)));
+    }
+    if (is_json)
+        document_print(json_pack("{s:s, s:o, s:O}", "job", name, "version",
+                                 document_number(definition->version), "urls", urls));
+    else if (token[0])
+        print_notice("a POST to this URL starts %s; keep it secret, and save it now: it is not shown again",
+                     name);
+    else
+        print_line("%s the webhook of %s", definition->webhook.gateways ? "changed" : "removed", name);
+    fflush(stdout);
+    const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;
+    int status = COMMAND_DONE;
+    for (size_t i = 0; i < json_array_size(gateways); i++)
+        if (confirm_gateway(session, definition, json_string_value(json_array_get(gateways, i)),
+                            deadline_ms) != COMMAND_DONE)
+            status = COMMAND_PARTIAL;
+    return status;
+}
+
+static int check_action(const struct session *session, enum action action)
+{
+    const struct trust_definition *present = &session->view.signed_;
+    const char *name = name_short_job(session->view.job);
+    RETURN_IF_ERROR(job_view_check_supported(&session->view));
+    if (transient_is_job(name))
+        return print_failure("%s is a one-off job and cannot be changed; create a job with `katydid add`",
+                             name);
+    if (action == ADD && present->definition.webhook.gateways)
+        return print_failure("%s already has a webhook; `katydid hook rotate %s` makes a new URL, and `hook "
+                             "set` changes its options",
+                             name, name);
+    if (action != ADD && !present->definition.webhook.gateways)
+        return print_status(COMMAND_NOT_FOUND, "%s has no webhook; create one with `katydid hook add %s`",
+                            name, name);
+    if (present->permission != PERMISSION_GRANTED)
+        return print_failure("the key that signed %s is no longer authorized; review and sign the job with "
+                             "`katydid edit %s` first",
+                             name, name);
+    return sign_check(&session->signer, action == REMOVE ? SCOPE_DEFINE : SCOPE_TRIGGER,
+                      present->definition.namespace_name, NULL);
+}
+
+static int change(const struct command_line *line, enum action action)
+{
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    char name[NAME_JOB_SIZE], token[AUTH_TOKEN_SIZE] = "";
+    struct job_change_base base;
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 1), name));
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(job_view_open(&session.client, &session.trust, name, &session.view));
+    RETURN_IF_ERROR(check_action(&session, action));
+    job_view_base(&session.trust, &session.view, &base);
+    struct job_schema_job job = {.definition = session.view.signed_.definition};
+    struct definition_webhook *webhook = &job.definition.webhook;
+    if (action == ADD || action == REMOVE)
+        *webhook = (struct definition_webhook){.port = action == ADD ? PORT_DEFAULT : 0};
+    if (action == ADD || action == ROTATE) {
+        auth_make_token(token);
+        webhook->token = definition_hash_token(token);
+    }
+    if (action != REMOVE) {
+        RETURN_IF_ERROR(read_options(line, &arena, webhook));
+        RETURN_IF_ERROR(read_gateways(line, &session, &arena, webhook));
+        RETURN_IF_ERROR(job_webhook_add_trigger(&job, &arena));
+    }
+    RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job.definition, &arena));
+    RETURN_IF_ERROR(job_webhook_check(&session, &job.definition));
+    job_change_set_next(&job.definition, &base, sign_stamp(&session.signer));
+    sign_definition(&session.signer, &job.definition, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    return report(line, &session, &job.definition, token);
+}
+
+int commands_hook(const struct command_line *line)
+{
+    const char *word = command_line_argument(line, 0);
+    size_t action = 0;
+    while (action < COUNT_OF(ACTIONS) &&
+           strcmp(ACTIONS[action], strcmp(word, "remove") == 0 ? "rm" : word) != 0)
+        action++;
+    if (action == COUNT_OF(ACTIONS) || line->argument_count != (action == LIST ? 1 : 2))
+        return print_usage("expected `katydid hook %s`", line->command->arguments.usage);
+    bool has_option = false;
+    for (size_t i = 0; i < line->command->option_count; i++)
+        has_option |= command_line_has(line, line->command->options[i].name);
+    if (has_option ? action >= REMOVE : action == SET)
+        return print_usage("`hook %s` %s; see `katydid help hook`", word,
+                           has_option ? "takes no options" : "needs an option");
+    return action == LIST ? list(line) : change(line, (enum action)action);
+}

@@ -1,0 +1,74 @@
+#include "node/cli/validate/job_webhook.h"
+
+#include <string.h>
+
+#include "crdt/directory_node.h"
+#include "node/calendar/due_times.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+
+int job_webhook_add_trigger(struct job_schema_job *job, struct arena *arena)
+{
+    struct definition *definition = &job->definition;
+    if (due_count_kind(definition, DEFINITION_EVENT))
+        return COMMAND_DONE;
+    if (definition->trigger_count == LIMIT_TRIGGER_COUNT_MAX)
+        return print_failure("%s has %d triggers, and its webhook needs another; remove one",
+                             definition->name, LIMIT_TRIGGER_COUNT_MAX);
+    // The trigger goes after the time triggers, where an exported file would put it.
+    size_t at = 0;
+    while (at < definition->trigger_count && definition->triggers[at].kind < DEFINITION_EVENT)
+        at++;
+    job->triggers = arena_alloc(arena, definition->trigger_count + 1, sizeof *job->triggers);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        job->triggers[i + (i >= at)] = definition->triggers[i];
+    job->triggers[at] = (struct definition_trigger){
+        .kind = DEFINITION_EVENT,
+        .name = arena_text_format(arena, "%s/%s", definition->namespace_name, definition->name)};
+    definition->triggers = job->triggers;
+    definition->trigger_count++;
+    return COMMAND_DONE;
+}
+
+int job_webhook_keep(struct job_schema_job *job, const struct job_view *present, struct arena *arena)
+{
+    struct definition_webhook webhook = present->signed_.definition.webhook;
+    if (!present->row || !webhook.gateways)
+        return COMMAND_DONE;
+    if (present->signed_.permission == PERMISSION_REVOKED) {
+        print_notice("%s loses its webhook, because the key that signed it was revoked; `katydid hook add` "
+                     "makes a new URL",
+                     name_short_job(present->job));
+        return COMMAND_DONE;
+    }
+    webhook.gateways = arena_text(arena, bytes_of_text(webhook.gateways));
+    webhook.fields = webhook.fields ? arena_text(arena, bytes_of_text(webhook.fields)) : NULL;
+    job->definition.webhook = webhook;
+    return job_webhook_add_trigger(job, arena);
+}
+
+int job_webhook_check(struct session *session, const struct definition *definition)
+{
+    const struct scope *scope = permission_find_scope(&session->trust.log, &session->signer.operator_->id);
+    size_t count = 0;
+    if (!definition->webhook.gateways)
+        return COMMAND_DONE;
+    if (!directory_next(&session->directory, NULL))
+        RETURN_IF_ERROR(nodes_load(session));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (node->is_revoked || node->has_lost_name ||
+            !name_is_listed(node->name, definition->webhook.gateways))
+            continue;
+        if (node->is_worker || !labels_cover(&node->labels, &scope->labels))
+            return print_failure("%s cannot be the gateway of %s, because it %s; choose another with "
+                                 "--gateway of `katydid hook`",
+                                 node->name, definition->name,
+                                 node->is_worker ? "is a worker" : "lacks the labels of your key");
+        count++;
+    }
+    if (!count)
+        print_notice("no gateway of %s is in the fleet any more; choose one with `katydid hook set`",
+                     definition->name);
+    return COMMAND_DONE;
+}

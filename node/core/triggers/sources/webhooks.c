@@ -1,0 +1,289 @@
+#include "node/core/triggers/sources/webhooks.h"
+
+#include "crdt/directory_node.h"
+#include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    HOUR_MS = 3600 * 1000,
+    LIFETIME_MS = HOUR_MS,
+    LOG_INTERVAL_MS_MIN = 1000,
+    LOG_INTERVAL_MS_MAX = HOUR_MS / 4
+};
+
+const struct webhook_response webhook_responses[] = {
+    [WEBHOOK_ACCEPTED] = {202, "accepted", "the event is stored"},
+    [WEBHOOK_DUPLICATE] = {200, "duplicate", "this delivery id was accepted before"},
+    [WEBHOOK_WRONG_TOKEN] =
+        {404, "wrong_token",
+         "wrong token, or no such webhook; use the URL from `katydid hook add` or `hook rotate`"},
+    [WEBHOOK_WRONG_METHOD] = {405, "wrong_method", "a webhook accepts only POST"},
+    [WEBHOOK_PAUSED] = {409, "paused", "the job is paused; send the request again after `katydid resume`"},
+    [WEBHOOK_BODY_TOO_LARGE] = {413, "body_too_large",
+                                "the body exceeds 256 KiB; send a link to the data instead"},
+    [WEBHOOK_DATA_TOO_LARGE] =
+        {413, "data_too_large",
+         "the data exceeds 4 KiB; select parts with `katydid hook set JOB --field PATH`, or use --no-body"},
+    [WEBHOOK_NOT_JSON] = {400, "not_json", "the webhook selects fields, so the body must be valid JSON"},
+    [WEBHOOK_AMBIGUOUS_ID] = {400, "ambiguous_id",
+                              "the header with the delivery id is repeated; send it once"},
+    [WEBHOOK_JOB_DENIED] = {409, "job_denied", "the job may not run; `katydid show` gives the reason"},
+    [WEBHOOK_RATE_LIMITED] =
+        {429, "rate_limited",
+         "the job's hourly limit is reached; try again later, or raise it with `katydid set JOB --rate N`"},
+    [WEBHOOK_TOO_MANY_EVENTS] =
+        {429, "too_many_events",
+         "the gateway holds too many events; try again later, or use another gateway"},
+    [WEBHOOK_BUSY] = {429, "busy", "too many requests are in progress; try again later"},
+    [WEBHOOK_DISK_FULL] = {507, "disk_full",
+                           "the gateway's disk is full; free some space, or use another gateway"},
+    [WEBHOOK_UNAVAILABLE] = {503, "unavailable",
+                             "the gateway cannot store events now; see `katydid status`, and try again with "
+                             "the same delivery id"},
+};
+
+void webhooks_deinit(struct webhooks *webhooks)
+{
+    free(webhooks->items);
+    *webhooks = (struct webhooks){0};
+}
+
+static int by_job(const void *element, const void *job)
+{
+    return strcmp(((const struct webhook *)element)->endpoint.job, job);
+}
+
+static struct webhook *find(const struct webhooks *webhooks, const char *job)
+{
+    size_t at;
+    return sorted_find(SORTED(webhooks->items, webhooks->count, by_job), job, &at) ? &webhooks->items[at]
+                                                                                   : NULL;
+}
+
+static const char *own_name(const struct trigger_sources *sources)
+{
+    return fleet_node_name(sources->fleet, &sources->self->id);
+}
+
+// --- refusals and problems ---
+
+static struct reason explain_refusals(const struct trigger_sources *sources, size_t outcome, uint64_t count)
+{
+    return reason_make(REASON_WEBHOOK_REFUSED, own_name(sources), count, webhook_responses[outcome].status,
+                       webhook_responses[outcome].text);
+}
+
+// Logs the refusals whose interval has passed, or all of them if `is_final`. Returns true if some remain.
+static bool log_refusals(struct trigger_sources *sources, struct webhook *webhook, bool is_final)
+{
+    struct self *self = sources->self;
+    bool has_more = false;
+    for (size_t i = 0; i < WEBHOOK_OUTCOME_COUNT; i++) {
+        struct webhook_refusals *each = &webhook->refusals[i];
+        if (each->unlogged_count && (is_final || self->now_ms >= each->log_ms) &&
+            self->storage != EVENT_STORAGE_FULL) {
+            event_log_write(self, jobs_find(sources->jobs, webhook->endpoint.job), NULL,
+                            explain_refusals(sources, i, each->unlogged_count).packed);
+            each->unlogged_count = 0;
+            each->log_ms = self->now_ms + each->interval_ms;
+            each->interval_ms = MIN_OF(2 * each->interval_ms, (uint64_t)LOG_INTERVAL_MS_MAX);
+        }
+        has_more |= each->unlogged_count > 0;
+    }
+    return has_more;
+}
+
+void webhooks_count(struct trigger_sources *sources, const char *job, enum webhook_outcome outcome,
+                    uint64_t count)
+{
+    struct webhook *webhook = find(&sources->webhooks, job);
+    if (!webhook)
+        return;
+    struct webhook_refusals *each = &webhook->refusals[outcome];
+    if (each->last_ms <= sources->self->wall_ms - HOUR_MS)
+        *each = (struct webhook_refusals){.unlogged_count = each->unlogged_count,
+                                          .interval_ms = LOG_INTERVAL_MS_MIN,
+                                          .first_ms = sources->self->wall_ms};
+    each->last_ms = sources->self->wall_ms;
+    each->count += count;
+    each->unlogged_count += count;
+    if (log_refusals(sources, webhook, false) && !sources->webhooks.log_ms)
+        sources->webhooks.log_ms = sources->self->now_ms + LOG_INTERVAL_MS_MIN;
+}
+
+static void set_state(struct trigger_sources *sources, struct webhook *webhook, struct reason state)
+{
+    if (strcmp(webhook->state.packed, state.packed) == 0)
+        return;
+    webhook->state = state;
+    webhook->state_ms = sources->self->wall_ms;
+    event_log_write(sources->self, jobs_find(sources->jobs, webhook->endpoint.job), NULL, state.packed);
+}
+
+void webhooks_on_listener(struct trigger_sources *sources, const struct webhook_report *report)
+{
+    struct webhook *webhook = find(&sources->webhooks, report->job);
+    if (!webhook || !webhook->endpoint.port ||
+        !hash_equal(&webhook->endpoint.definition, &report->definition))
+        return;
+    const uint32_t port = webhook->endpoint.port;
+    set_state(sources, webhook,
+              report->error[0] ? reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources), port,
+                                             report->error, report->job)
+                               : reason_make(REASON_WEBHOOK_LISTENING, port, webhook->version));
+}
+
+int64_t webhooks_find_problem(const struct trigger_sources *sources, const char *job,
+                              struct reason *ret_problem)
+{
+    const struct webhook *webhook = find(&sources->webhooks, job);
+    if (!webhook)
+        return 0;
+    if (webhook->state.packed[0] && reason_code(webhook->state.packed) != REASON_WEBHOOK_LISTENING) {
+        *ret_problem = webhook->state;
+        return webhook->state_ms;
+    }
+    size_t latest = WEBHOOK_BODY_TOO_LARGE;
+    for (size_t i = latest; i < WEBHOOK_OUTCOME_COUNT; i++)
+        if (webhook->refusals[i].last_ms > webhook->refusals[latest].last_ms)
+            latest = i;
+    if (webhook->refusals[latest].last_ms <= sources->self->wall_ms - HOUR_MS)
+        return 0;
+    *ret_problem = explain_refusals(sources, latest, webhook->refusals[latest].count);
+    return webhook->refusals[latest].first_ms;
+}
+
+// --- the list of endpoints ---
+
+void webhooks_on_job(struct webhooks *webhooks, const struct job *job)
+{
+    webhooks->is_stale |= job->spec.has_webhook;
+}
+
+// Appends the job's webhook to `list` if it names this node. A key may open a port only on nodes where it may
+// start commands.
+static void add_webhook(struct trigger_sources *sources, const struct job *job, struct webhooks *list)
+{
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    const struct directory_node *node = directory_find(&sources->self->directory, &sources->self->id);
+    if (!node || !definition || !definition->webhook.gateways ||
+        !name_is_listed(node->name, definition->webhook.gateways))
+        return;
+    const struct definition_webhook *settings = &definition->webhook;
+    const struct scope *scope = permission_find_scope(&sources->self->authority, &job->spec.signer);
+    const bool is_allowed =
+        scope && labels_cover(&node->labels, &scope->labels) &&
+        directory_node_delivers(node, job->name, definition, definition_webhook_trigger(definition));
+    struct webhook *before = find(&sources->webhooks, job->name);
+    struct webhook *webhook = APPEND(list->items, list->count, list->capacity);
+    *webhook = (struct webhook){.version = definition->version};
+    if (before && hash_equal(&before->endpoint.definition, &job->spec.definition_id)) {
+        *webhook = *before;
+        memset(before->refusals, 0, sizeof before->refusals);
+    }
+    struct webhook_endpoint *endpoint = &webhook->endpoint;
+    *endpoint = (struct webhook_endpoint){.definition = job->spec.definition_id,
+                                          .token = settings->token,
+                                          .port = is_allowed ? (uint16_t)settings->port : 0,
+                                          .is_loopback = settings->is_loopback,
+                                          .drops_body = settings->drops_body};
+    snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
+    snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
+    if (!is_allowed)
+        set_state(sources, webhook, reason_make(REASON_WEBHOOK_GATEWAY_DENIED, node->name, job->name));
+}
+
+static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
+{
+    struct webhooks *old = &sources->webhooks;
+    struct webhooks list = {
+        .generation = old->generation + 1, .trust_generation = trust_generation, .log_ms = old->log_ms};
+    for (size_t i = 0; i < sources->jobs->count; i++) {
+        const struct job *job = sources->jobs->items[i];
+        if (!job->row || !job->spec.has_webhook)
+            continue;
+        list.is_used = true;
+        add_webhook(sources, job, &list);
+    }
+    for (size_t i = 0; i < old->count; i++)
+        (void)log_refusals(sources, &old->items[i], true);
+    webhooks_deinit(old);
+    *old = list;
+}
+
+void webhooks_tick(struct trigger_sources *sources)
+{
+    struct webhooks *webhooks = &sources->webhooks;
+    const struct self *self = sources->self;
+    const uint64_t trust_generation = self->directory.generation + self->authority.entry_count;
+    if (self->is_loaded &&
+        (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
+        rebuild(sources, trust_generation);
+    if (!webhooks->log_ms || self->now_ms < webhooks->log_ms)
+        return;
+    webhooks->log_ms = 0;
+    for (size_t i = 0; i < webhooks->count; i++)
+        if (log_refusals(sources, &webhooks->items[i], false))
+            webhooks->log_ms = self->now_ms + LOG_INTERVAL_MS_MIN;
+}
+
+// --- deliveries ---
+
+static struct hash delivery_of(const struct job *job, const struct hash *id)
+{
+    struct hasher hasher;
+    if (hash_is_zero(id))
+        return *id;
+    hasher_start(&hasher, "katydid-delivery-1");
+    hasher_add_text(&hasher, job->name);
+    hasher_add_u64(&hasher, job->incarnation);
+    hasher_add(&hasher, id, sizeof *id);
+    return hasher_finish(&hasher);
+}
+
+enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
+                                    const struct webhook_report *report, struct event_record *ret_event)
+{
+    const struct self *self = sources->self;
+    const struct webhook *webhook = find(&sources->webhooks, report->job);
+    const struct job *job = jobs_find(sources->jobs, report->job);
+    const struct definition *definition = job ? jobs_definition(sources->jobs, job) : NULL;
+    const struct definition_trigger *trigger = definition ? definition_webhook_trigger(definition) : NULL;
+    // The listener's copy of the endpoint may be out of date.
+    if (!webhook || !webhook->endpoint.port || !trigger ||
+        !hash_equal(&definition->webhook.token, &report->token))
+        return WEBHOOK_WRONG_TOKEN;
+    const struct hash delivery = delivery_of(job, &report->id);
+    size_t recent_count = 0;
+    for (size_t i = 0; i < self->events.count; i++) {
+        const struct event_set_item *event = self->events.items[i];
+        if (!event->is_webhook || strcmp(event->name, job->name) != 0 ||
+            !directory_node_delivers(directory_find(&self->directory, &event->signer), event->name,
+                                     definition, trigger))
+            continue;
+        if (!hash_is_zero(&delivery) && hash_equal(&event->delivery, &delivery))
+            return WEBHOOK_DUPLICATE;
+        recent_count += stamp_wall_ms(event->stamp) > self->wall_ms - HOUR_MS;
+    }
+    if (job->spec.is_paused || job->spec.is_denied)
+        return job->spec.is_paused ? WEBHOOK_PAUSED : WEBHOOK_JOB_DENIED;
+    // A debounced or throttled trigger is meant to get more events than it starts runs.
+    if (!trigger->quiet_ms && !trigger->throttle_ms && recent_count >= definition_rate(definition, trigger))
+        return WEBHOOK_RATE_LIMITED;
+    *ret_event = (struct event_record){
+        .expires_ms = self->wall_ms + MIN_OF(LIFETIME_MS + (int64_t)trigger->quiet_ms, LIMIT_EVENT_MS_MAX),
+        .data = buffer_view(&report->data),
+        .is_webhook = true,
+        .delivery = delivery};
+    memcpy(ret_event->namespace_name, definition->namespace_name, NAME_SIZE);
+    memcpy(ret_event->name, definition->name, NAME_SIZE);
+    return WEBHOOK_ACCEPTED;
+}

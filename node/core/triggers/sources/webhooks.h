@@ -1,0 +1,111 @@
+// webhooks.h - the webhooks for which this node is a gateway: which requests become events, and what was
+// refused.
+//
+// The listener (node/io/http/webhook_thread.h) copies the endpoints and sends reports. An accepted request
+// becomes an event that this node signs. The event set thereby remembers delivery ids, across restarts and on
+// all gateways.
+//
+// Refusals are added up and written to the event log at doubling intervals, so that a flood cannot fill the
+// log. Those of requests with the right token also make the job unhealthy for an hour.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
+#define NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
+
+#include "proto/reason/reason.h"
+#include "proto/record/change_records.h"
+
+struct job;
+struct trigger_sources;
+
+enum webhook_outcome {
+    WEBHOOK_ACCEPTED,
+    WEBHOOK_DUPLICATE,
+    WEBHOOK_WRONG_TOKEN,
+    WEBHOOK_WRONG_METHOD,
+    WEBHOOK_PAUSED,
+    // The following outcomes make the job unhealthy.
+    WEBHOOK_BODY_TOO_LARGE,
+    WEBHOOK_DATA_TOO_LARGE,
+    WEBHOOK_NOT_JSON,
+    WEBHOOK_AMBIGUOUS_ID,
+    WEBHOOK_JOB_DENIED,
+    WEBHOOK_RATE_LIMITED,
+    WEBHOOK_TOO_MANY_EVENTS,
+    WEBHOOK_BUSY,
+    WEBHOOK_DISK_FULL,
+    WEBHOOK_UNAVAILABLE,
+    WEBHOOK_OUTCOME_COUNT,
+};
+
+enum { WEBHOOK_EXIT_BASE = 16 }; // the reply to a refused delivery has this exit status plus the outcome
+
+struct webhook_response {
+    unsigned status; // of HTTP
+    const char *code, *text;
+};
+extern const struct webhook_response webhook_responses[WEBHOOK_OUTCOME_COUNT];
+
+struct webhook_endpoint { // a copy of struct definition_webhook without pointers
+    char job[NAME_JOB_SIZE];
+    struct hash definition, token;
+    uint16_t port; // 0 if this node is named as a gateway but may not be one
+    bool is_loopback, drops_body;
+    char fields[LIMIT_TEXT_SIZE_MAX + 1];
+};
+
+struct webhook_report {
+    enum { WEBHOOK_DELIVERY, WEBHOOK_REFUSALS, WEBHOOK_LISTENER } kind;
+    char job[NAME_JOB_SIZE];
+    // WEBHOOK_DELIVERY: a request with the right token
+    uint64_t client;
+    struct hash token, id; // hashes of the token and of the delivery id; `id` is zero if there is none
+    struct buffer data;    // at most LIMIT_EVENT_DATA_SIZE_MAX
+    // WEBHOOK_REFUSALS: requests that the listener has answered itself
+    enum webhook_outcome outcome;
+    uint64_t count;
+    // WEBHOOK_LISTENER: the state of the port for one version of the job
+    struct hash definition;
+    char error[NAME_SIZE]; // "" if the port is open
+};
+
+struct webhook {
+    struct webhook_endpoint endpoint; // must be the first member
+    uint64_t version;                 // of the job
+    struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
+    int64_t state_ms;    // wall time of the last change of `state`
+    struct webhook_refusals {
+        uint64_t unlogged_count, log_ms,
+            interval_ms;           // log_ms is the earliest monotonic time for the next entry
+        uint64_t count;            // since first_ms
+        int64_t first_ms, last_ms; // wall times of a series without an hour's gap
+    } refusals[WEBHOOK_OUTCOME_COUNT];
+};
+
+struct webhooks {
+    struct webhook *items; // owned; sorted by job
+    size_t count, capacity;
+    uint64_t generation;       // incremented when the endpoints may have changed
+    uint64_t trust_generation; // of the directory and the authority log when `items` was built
+    uint64_t log_ms;           // monotonic time at which refusals are logged next, or 0 if none waits
+    bool is_stale;
+    bool is_used; // some job has a webhook, on any node
+};
+
+void webhooks_deinit(struct webhooks *webhooks);
+void webhooks_on_job(struct webhooks *webhooks, const struct job *job); // call before and after a job changes
+// Updates the endpoints and logs refusals. Call after every event.
+void webhooks_tick(struct trigger_sources *sources);
+
+// Decides on a delivery. For WEBHOOK_ACCEPTED, the caller stamps and signs `ret_event`, which borrows the
+// report's data.
+enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
+                                    const struct webhook_report *report, struct event_record *ret_event);
+// Records that `count` requests were refused. Does nothing if this node is no gateway of the job.
+void webhooks_count(struct trigger_sources *sources, const char *job, enum webhook_outcome outcome,
+                    uint64_t count);
+void webhooks_on_listener(struct trigger_sources *sources, const struct webhook_report *report);
+// Returns the wall time since which the job's webhook has had the problem `ret_problem` on this node, or 0 if
+// it has none.
+int64_t webhooks_find_problem(const struct trigger_sources *sources, const char *job,
+                              struct reason *ret_problem);
+
+#endif

@@ -1,0 +1,23 @@
+// webhook_request.h - turns an HTTP request into the delivery id and the data of an event.
+#ifndef NODE_IO_HTTP_WEBHOOK_REQUEST_H
+#define NODE_IO_HTTP_WEBHOOK_REQUEST_H
+
+#include "node/core/triggers/sources/webhooks.h"
+#include "node/io/http/http_server.h"
+
+#define WEBHOOK_PATH          "/hooks/" // followed by JOB/TOKEN
+#define WEBHOOK_HEADER_PREFIX "header:" // marks a field that is a header instead of a path in the JSON body
+
+// Splits the path of a URL into "namespace/name" and the hash of the token. Returns false if it has another
+// form.
+bool webhook_parse_path(const char *path, char ret_job[NAME_JOB_SIZE], struct hash *ret_token) WARN_UNUSED;
+// Appends a JSON object with the comma-separated `fields` to `out`. `client` is used only for headers.
+enum webhook_outcome webhook_select_fields(const char *fields, const struct http_client *client,
+                                           struct bytes body, struct buffer *out);
+// Fills in `id` and `data` of the report. Returns WEBHOOK_ACCEPTED or the reason to refuse. The caller frees
+// the data in both cases.
+enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint, const struct http_client *client,
+                                  struct bytes body, struct webhook_report *report);
+void webhook_respond(struct http_client *client, enum webhook_outcome outcome);
+
+#endif

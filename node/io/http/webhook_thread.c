@@ -1,0 +1,423 @@
+#include "node/io/http/webhook_thread.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "node/io/http/webhook_request.h"
+#include "proto/base/sorted_array.h"
+
+enum {
+    NICE = 10,
+    LISTENER_COUNT_MAX = 8,
+    CLIENT_COUNT_MAX = 256, // connections, divided among the open ports
+    CALL_COUNT_MAX = 256,
+    RETRY_MS = 2000, // interval between attempts to open a port
+};
+
+#define FIRST_CLIENT (UINT64_C(1) << 62) // above the control server's ids, and below those within the core
+
+struct listener {
+    struct http http;
+    struct webhook_thread *thread;
+    enum { LISTENER_FREE, LISTENER_OPEN, LISTENER_CLOSING } state;
+    uint16_t port;
+    bool is_loopback;
+    int error; // why the port could not be opened, or 0
+};
+
+struct call { // a delivery that waits for the core; its client id is FIRST_CLIENT plus its index
+    enum { CALL_FREE, CALL_WAITING, CALL_ANSWERED } state;
+    enum webhook_outcome outcome;
+    struct http_client *client; // NULL after a disconnect; used by the listener thread only
+};
+
+struct endpoints {
+    struct webhook_endpoint *items; // owned; sorted by job
+    size_t count;
+};
+
+struct webhook_thread {
+    // Main thread:
+    struct feed *feed;
+    uv_async_t wake_main;
+    uv_thread_t id;
+    bool is_started;
+    uint64_t generation;
+    // Listener thread:
+    uv_loop_t loop;
+    uv_async_t wake;
+    uv_timer_t timer;
+    struct address host;
+    struct endpoints endpoints;
+    struct listener listeners[LISTENER_COUNT_MAX];
+    struct http_watcher watcher;
+    // Both, under `mutex`:
+    pthread_mutex_t mutex;
+    struct endpoints update;        // replaces `endpoints` unless its items are NULL
+    struct webhook_report *reports; // owned
+    size_t report_count, report_capacity;
+    struct call calls[CALL_COUNT_MAX];
+    bool is_stopping;
+};
+
+// Queues a report for the core, and takes over its data. Equal refusals are merged, which bounds the queue.
+static void send_report(struct webhook_thread *thread, const struct webhook_report *report)
+{
+    struct webhook_report *same = NULL;
+    pthread_mutex_lock(&thread->mutex);
+    for (size_t i = 0; report->kind == WEBHOOK_REFUSALS && !same && i < thread->report_count; i++)
+        if (thread->reports[i].outcome == report->outcome && strcmp(thread->reports[i].job, report->job) == 0)
+            same = &thread->reports[i];
+    if (same)
+        same->count += report->count;
+    else
+        *APPEND(thread->reports, thread->report_count, thread->report_capacity) = *report;
+    pthread_mutex_unlock(&thread->mutex);
+    uv_async_send(&thread->wake_main);
+}
+
+// ---- requests ----
+
+static bool serves(const struct listener *listener, const struct webhook_endpoint *endpoint)
+{
+    return listener->port == endpoint->port && listener->is_loopback == endpoint->is_loopback;
+}
+
+static struct listener *listener_of(struct http *http)
+{
+    return CONTAINER_OF(http, struct listener, http);
+}
+
+static void refuse(struct http *http, struct http_client *client, const struct webhook_endpoint *endpoint,
+                   enum webhook_outcome outcome)
+{
+    struct webhook_report report = {.kind = WEBHOOK_REFUSALS, .outcome = outcome, .count = 1};
+    memcpy(report.job, endpoint->job, sizeof report.job);
+    send_report(listener_of(http)->thread, &report);
+    webhook_respond(client, outcome);
+}
+
+static int by_job(const void *element, const void *job)
+{
+    return strcmp(((const struct webhook_endpoint *)element)->job, job);
+}
+
+// Returns the endpoint that the request may use, or responds and returns NULL. Only hashes are compared, so
+// the time taken reveals nothing about the token.
+static const struct webhook_endpoint *authenticate(struct http *http, struct http_client *client,
+                                                   const struct http_request *request)
+{
+    const struct endpoints *all = &listener_of(http)->thread->endpoints;
+    char job[NAME_JOB_SIZE];
+    struct hash token;
+    size_t at;
+    if (!webhook_parse_path(request->path, job, &token) ||
+        !sorted_find(SORTED(all->items, all->count, by_job), job, &at) ||
+        !serves(listener_of(http), &all->items[at]))
+        webhook_respond(client, WEBHOOK_WRONG_TOKEN);
+    else if (!hash_equal(&token, &all->items[at].token))
+        refuse(http, client, &all->items[at], WEBHOOK_WRONG_TOKEN);
+    else if (strcmp(request->method, "POST") != 0)
+        refuse(http, client, &all->items[at], WEBHOOK_WRONG_METHOD);
+    else
+        return &all->items[at];
+    return NULL;
+}
+
+static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    if (!authenticate(http, client, request))
+        return false;
+    http_trust(client);
+    return true;
+}
+
+static void refuse_body(struct http *http, struct http_client *client, const struct http_request *request,
+                        bool is_too_large)
+{
+    const struct webhook_endpoint *endpoint = authenticate(http, client, request);
+    if (endpoint)
+        refuse(http, client, endpoint, is_too_large ? WEBHOOK_BODY_TOO_LARGE : WEBHOOK_BUSY);
+}
+
+// Returns the client id of a new call, or 0 if too many are waiting.
+static uint64_t begin_call(struct webhook_thread *thread, struct http_client *client)
+{
+    size_t at = 0;
+    pthread_mutex_lock(&thread->mutex);
+    while (at < CALL_COUNT_MAX && thread->calls[at].state != CALL_FREE)
+        at++;
+    if (at < CALL_COUNT_MAX)
+        thread->calls[at] = (struct call){CALL_WAITING, WEBHOOK_UNAVAILABLE, client};
+    pthread_mutex_unlock(&thread->mutex);
+    return at < CALL_COUNT_MAX ? FIRST_CLIENT + at : 0;
+}
+
+static void serve(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    struct webhook_thread *thread = listener_of(http)->thread;
+    // The webhook may have changed while the body arrived.
+    const struct webhook_endpoint *endpoint = authenticate(http, client, request);
+    if (!endpoint)
+        return;
+    struct webhook_report report = {.kind = WEBHOOK_DELIVERY, .token = endpoint->token};
+    memcpy(report.job, endpoint->job, sizeof report.job);
+    const enum webhook_outcome outcome = webhook_read(endpoint, client, request->body, &report);
+    report.client = outcome == WEBHOOK_ACCEPTED ? begin_call(thread, client) : 0;
+    if (!report.client) {
+        buffer_deinit(&report.data);
+        refuse(http, client, endpoint, outcome == WEBHOOK_ACCEPTED ? WEBHOOK_BUSY : outcome);
+        return;
+    }
+    http_watch(client, &thread->watcher);
+    send_report(thread, &report);
+}
+
+static void on_drained(struct http_watcher *watcher)
+{
+    (void)watcher;
+}
+
+static void on_closed(struct http_watcher *watcher, struct http_client *client)
+{
+    struct webhook_thread *thread = CONTAINER_OF(watcher, struct webhook_thread, watcher);
+    for (size_t i = 0; i < CALL_COUNT_MAX; i++)
+        if (thread->calls[i].client == client)
+            thread->calls[i].client = NULL;
+}
+
+// ---- ports ----
+
+static void close_listener(struct listener *listener)
+{
+    if (listener->state != LISTENER_OPEN)
+        return;
+    http_close(&listener->http);
+    listener->state = LISTENER_CLOSING;
+}
+
+// Opens the endpoint's port unless it is open. Returns "" or the error.
+static const char *ensure_listener(struct webhook_thread *thread, const struct webhook_endpoint *endpoint)
+{
+    struct listener *spare = NULL;
+    for (struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX; each++) {
+        if (each->state == LISTENER_FREE)
+            spare = each;
+        else if (serves(each, endpoint))
+            return each->error ? uv_strerror(each->error) : "";
+    }
+    if (!spare)
+        return "webhooks use too many ports";
+    struct address address = endpoint->is_loopback ? (struct address){{127, 0, 0, 1}, 4, 0} : thread->host;
+    address.port = endpoint->port;
+    *spare = (struct listener){.http = {.admit = admit, .serve = serve, .refuse_body = refuse_body},
+                               .thread = thread,
+                               .state = LISTENER_OPEN,
+                               .port = endpoint->port,
+                               .is_loopback = endpoint->is_loopback};
+    spare->error = http_open(&spare->http, &thread->loop, &address);
+    if (!spare->error)
+        return "";
+    close_listener(spare);
+    return uv_strerror(spare->error);
+}
+
+// Leaves most descriptors to the rest of the process, however many ports are open.
+static void share_connections(struct webhook_thread *thread)
+{
+    struct rlimit files = {0};
+    size_t open_count = 0;
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
+        open_count += thread->listeners[i].state == LISTENER_OPEN;
+    for (size_t i = 0; open_count && i < LISTENER_COUNT_MAX; i++)
+        thread->listeners[i].http.client_count_max =
+            (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX) / open_count;
+}
+
+// Makes the open ports match the endpoints. As a timer, it runs after the loop has released the listeners
+// that the last call closed.
+static void update_listeners(uv_timer_t *timer)
+{
+    struct webhook_thread *thread = timer->data;
+    const struct endpoints *all = &thread->endpoints;
+    for (struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX; each++) {
+        bool is_needed = false;
+        for (size_t i = 0; i < all->count; i++)
+            is_needed |= serves(each, &all->items[i]);
+        if (each->state == LISTENER_CLOSING)
+            each->state = LISTENER_FREE;
+        if (!is_needed)
+            close_listener(each);
+    }
+    for (size_t i = 0; i < all->count; i++) {
+        struct webhook_report report = {.kind = WEBHOOK_LISTENER, .definition = all->items[i].definition};
+        memcpy(report.job, all->items[i].job, sizeof report.job);
+        snprintf(report.error, sizeof report.error, "%s", ensure_listener(thread, &all->items[i]));
+        send_report(thread, &report);
+        if (report.error[0])
+            uv_timer_start(timer, update_listeners, RETRY_MS, 0);
+    }
+    share_connections(thread);
+}
+
+// ---- the listener thread ----
+
+static void on_wake(uv_async_t *wake)
+{
+    struct webhook_thread *thread = wake->data;
+    struct call answered[CALL_COUNT_MAX];
+    size_t count = 0;
+    pthread_mutex_lock(&thread->mutex);
+    const bool is_stopping = thread->is_stopping;
+    const struct endpoints update = thread->update;
+    thread->update = (struct endpoints){0};
+    for (struct call *call = thread->calls; call < thread->calls + CALL_COUNT_MAX; call++)
+        if (call->state == CALL_ANSWERED || is_stopping) {
+            answered[count++] = *call;
+            *call = (struct call){0};
+        }
+    pthread_mutex_unlock(&thread->mutex);
+    for (size_t i = 0; i < count; i++)
+        if (answered[i].client)
+            webhook_respond(answered[i].client, answered[i].outcome);
+    if (update.items) {
+        free(thread->endpoints.items);
+        thread->endpoints = update;
+        uv_timer_start(&thread->timer, update_listeners, 0, 0);
+    }
+    if (!is_stopping)
+        return;
+    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
+        close_listener(&thread->listeners[i]);
+    uv_close((uv_handle_t *)&thread->timer, NULL);
+    uv_close((uv_handle_t *)wake, NULL);
+}
+
+static void run(void *context)
+{
+    struct webhook_thread *thread = context;
+    (void)setpriority(PRIO_PROCESS, 0, NICE); // on Linux this affects only the calling thread
+    uv_run(&thread->loop, UV_RUN_DEFAULT);
+}
+
+// ---- the main thread ----
+
+static void on_reports(uv_async_t *wake)
+{
+    struct webhook_thread *thread = wake->data;
+    pthread_mutex_lock(&thread->mutex);
+    struct webhook_report *reports = thread->reports;
+    const size_t count = thread->report_count;
+    thread->reports = NULL;
+    thread->report_count = thread->report_capacity = 0;
+    pthread_mutex_unlock(&thread->mutex);
+    for (size_t i = 0; i < count; i++) {
+        feed_event(thread->feed, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &reports[i]});
+        buffer_deinit(&reports[i].data);
+    }
+    free(reports);
+}
+
+// Returns ::, which also accepts IPv4, or 0.0.0.0 if the kernel has no IPv6.
+static struct address any_address(void)
+{
+    const int probe = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (probe >= 0)
+        close(probe);
+    return (struct address){.ip_size = probe >= 0 ? 16 : 4};
+}
+
+struct webhook_thread *webhook_thread_open(uv_loop_t *loop, struct feed *feed, const struct address *host)
+{
+    struct webhook_thread *thread = base_alloc(1, sizeof *thread);
+    sigset_t all, before;
+    if (uv_loop_init(&thread->loop)) {
+        free(thread);
+        return NULL;
+    }
+    thread->feed = feed;
+    thread->host = host->ip_size ? *host : any_address();
+    thread->watcher = (struct http_watcher){on_drained, on_closed};
+    pthread_mutex_init(&thread->mutex, NULL);
+    uv_async_init(loop, &thread->wake_main, on_reports);
+    uv_async_init(&thread->loop, &thread->wake, on_wake);
+    uv_timer_init(&thread->loop, &thread->timer);
+    thread->wake_main.data = thread->wake.data = thread->timer.data = thread;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    thread->is_started = uv_thread_create(&thread->id, run, thread) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (thread->is_started)
+        return thread;
+    webhook_thread_close(thread);
+    return NULL;
+}
+
+void webhook_thread_update(struct webhook_thread *thread, const struct webhooks *webhooks)
+{
+    if (!thread || thread->generation == webhooks->generation)
+        return;
+    thread->generation = webhooks->generation;
+    struct endpoints update = {base_alloc(webhooks->count + 1, sizeof *update.items), 0};
+    for (size_t i = 0; i < webhooks->count; i++)
+        if (webhooks->items[i].endpoint.port)
+            update.items[update.count++] = webhooks->items[i].endpoint;
+    pthread_mutex_lock(&thread->mutex);
+    free(thread->update.items);
+    thread->update = update;
+    pthread_mutex_unlock(&thread->mutex);
+    uv_async_send(&thread->wake);
+}
+
+bool webhook_thread_reply(struct webhook_thread *thread, uint64_t client, struct bytes message)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_reply reply;
+    if (!thread || client < FIRST_CLIENT || client >= FIRST_CLIENT + CALL_COUNT_MAX ||
+        control_reply_decode(message, &arena, &reply))
+        return false;
+    struct call *call = &thread->calls[client - FIRST_CLIENT];
+    pthread_mutex_lock(&thread->mutex);
+    if (reply.kind == CONTROL_REPLY_PUT)
+        call->outcome = reply.is.put.outcome == CONTROL_PUT_ADDED ? WEBHOOK_ACCEPTED : WEBHOOK_DUPLICATE;
+    else if (reply.exit_status >= WEBHOOK_EXIT_BASE)
+        call->outcome = (enum webhook_outcome)(reply.exit_status - WEBHOOK_EXIT_BASE);
+    call->state = reply.last ? CALL_ANSWERED : CALL_WAITING;
+    pthread_mutex_unlock(&thread->mutex);
+    if (reply.last)
+        uv_async_send(&thread->wake);
+    return true;
+}
+
+static void thread_free(uv_handle_t *handle)
+{
+    struct webhook_thread *thread = handle->data;
+    for (size_t i = 0; i < thread->report_count; i++)
+        buffer_deinit(&thread->reports[i].data);
+    free(thread->reports);
+    free(thread->endpoints.items);
+    pthread_mutex_destroy(&thread->mutex);
+    free(thread);
+}
+
+void webhook_thread_close(struct webhook_thread *thread)
+{
+    if (!thread)
+        return;
+    pthread_mutex_lock(&thread->mutex);
+    thread->is_stopping = true;
+    uv_async_send(&thread->wake); // before the thread can see the flag and close the handle
+    pthread_mutex_unlock(&thread->mutex);
+    if (thread->is_started)
+        uv_thread_join(&thread->id);
+    else
+        uv_run(&thread->loop, UV_RUN_DEFAULT);
+    int result = uv_loop_close(&thread->loop);
+    assert(result == 0);
+    uv_close((uv_handle_t *)&thread->wake_main, thread_free);
+}

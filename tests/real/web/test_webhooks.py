@@ -1,0 +1,150 @@
+# test_webhooks.py - `katydid hook` and requests from curl: delivery ids, refusals, and edits of the job.
+import concurrent.futures
+import json
+import pathlib
+import socket
+import urllib.parse
+
+import fleet
+import fleet_case
+from webhook import post, refused
+
+ACCEPTED, DUPLICATE, WRONG_TOKEN = (202, "accepted"), (200, "duplicate"), (404, "wrong_token")
+CHUNKED = "Transfer-Encoding: chunked"
+
+
+class Webhooks(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.witness = pathlib.Path(self.fleet.path("witness"))
+        self.witness.touch()
+        self.shell = f'printenv KATYDID_EVENT_DATA >> {self.witness}; test "$KATYDID_EVENT_DATA" != fail'
+        self.node.add("deploy", "--shell", self.shell)
+
+    def hook(self, action, *options, status=0):
+        return self.node.run("hook", action, "deploy", *options, status=status).stdout.split()
+
+    def expect_runs(self, *data):
+        def is_idle():
+            return all(row["outcome"] for row in self.node.runs("deploy", status=None))
+        fleet.wait_until(lambda: len(self.witness.read_text().splitlines()) >= len(data) and is_idle(), 60, "the runs end")
+        self.assertCountEqual(self.witness.read_text().splitlines(), data)
+
+    def test_a_delivery_id_runs_once_even_after_a_crash(self):
+        self.node.add("bystander", "--event", "deploy", "--event-from", "any", "--", "true")
+        [url] = self.hook("add")
+        headers = ("Idempotency-Key", "X-GitHub-Delivery", "X-Gitlab-Event-UUID", "X-Gitea-Delivery", "webhook-id")
+        for name in headers:
+            self.assertEqual([post(url, name, f"{name}: id-{name}") for _ in range(2)], [ACCEPTED, DUPLICATE])
+        self.assertEqual([post(url, "no id") for _ in range(2)], [ACCEPTED] * 2)
+        self.expect_runs(*headers, "no id", "no id")
+        self.node.run("drain")
+        self.assertEqual(post(url, "last", "webhook-id: last"), ACCEPTED)
+        self.node.kill()
+        self.node.start()
+        fleet.wait_until(lambda: post(url + "x")[0], 30, "the port is open")
+        self.assertEqual(post(url, "last", "webhook-id: last"), DUPLICATE)
+        self.node.run("drain", "--undo")
+        self.expect_runs(*headers, "no id", "no id", "last")
+        self.assertEqual(self.node.runs("bystander"), [])
+
+    def test_two_gateways(self):
+        two = self.fleet.join("two", self.node)
+        urls = self.hook("add", "--gateway", "one", "--gateway", "two")
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            for key in "abcd":
+                answers = list(pool.map(lambda url, key=key: post(url, key, f"Idempotency-Key: {key}"), urls * 3))
+                self.assertEqual(set(answers), {ACCEPTED, DUPLICATE})
+        self.assertEqual(post(urls[1], "last"), ACCEPTED)
+        self.expect_runs(*"abcd", "last")
+        self.assertEqual(post(urls[1], "x" * 5000), (413, "data_too_large"))
+        fleet.wait_until(lambda: "refused by two" in str(self.node.status()["problems"]), 30, "the other node reports it")
+        two.stop()
+        self.node.run("hook", "list", status=5)
+
+    def test_refusals_are_answered_and_counted(self):
+        [url] = self.hook("add")
+        for _ in range(3):
+            self.assertEqual(post(url[:-1], "x"), WRONG_TOKEN)
+        for path in ("/", "/v1/status", "/hooks/", "/hooks/other/1", "/hooks/" + "a" * 500 + "/1"):
+            self.assertEqual(post(urllib.parse.urljoin(url, path)), WRONG_TOKEN)
+        self.assertEqual(post(url, options=["-XGET"]), (405, "wrong_method"))
+        self.node.run("pause", "deploy")
+        self.assertEqual(post(url, "resumed", "webhook-id: 1"), (409, "paused"))
+        self.node.run("resume", "deploy")
+        self.assertEqual(post(url, "resumed", "webhook-id: 1"), ACCEPTED)
+        self.assertNotIn("webhook", str(self.node.status()["problems"]))
+        for headers in ((), ("Expect:",), (CHUNKED,)):
+            self.assertEqual(post(url, "x" * 10_000_000, *headers), (413, "body_too_large"))
+        self.assertEqual(post(url, "x" * 4097), (413, "data_too_large"))
+        self.assertEqual(post(url, "x" * 4096, CHUNKED, "Expect: 100-continue"), ACCEPTED)
+        self.assertEqual(post(url, "", "webhook-id: 2", "webhook-id: 3"), (400, "ambiguous_id"))
+        parts = urllib.parse.urlsplit(url)
+        with socket.create_connection((parts.hostname, parts.port)) as raw:  # a trailer is no header
+            raw.sendall(f"POST {parts.path} HTTP/1.1\r\n{CHUNKED}\r\n\r\n1\r\na\r\n1\r\nb\r\n0\r\nwebhook-id: 1\r\n\r\n".encode())
+            self.assertIn(b" 202 ", raw.recv(100))
+        self.expect_runs("resumed", "x" * 4096, "ab")
+        self.node.run("set", "deploy", "--rate", "3")
+        self.assertEqual(post(url, "x"), (429, "rate_limited"))
+        self.assertEqual(post(url, "resumed", "webhook-id: 1"), DUPLICATE)
+        self.assertIn("HTTP 429", str(self.node.status()["problems"]))
+        expected = {400: 1, 404: 3, 405: 1, 409: 1, 413: 4, 429: 1}
+        fleet.wait_until(lambda: refused(self.node) == expected, 30, "all refusals are counted")
+        self.assertIn("4 x HTTP 413", self.node.run("hook", "list").stdout)
+
+    def test_fields_of_a_large_payload(self):
+        [url] = self.hook("add", *(f"--field={path}" for path in ("ref", "commits.1.id", "no.such", "header:X-GitHub-Event")))
+        push = json.dumps({"ref": "refs/heads/main", "commits": [{"id": n, "message": "é &" * 400} for n in range(20)]})
+        for body in (push, urllib.parse.urlencode({"payload": push})):
+            self.assertEqual(post(url, body, "X-GitHub-Event: push"), ACCEPTED)
+        self.assertEqual(post(url, push[:-1]), (400, "not_json"))
+        self.hook("set", "--field", "commits")
+        self.assertEqual(post(url, push), (413, "data_too_large"))
+        self.hook("set", "--no-body")
+        self.assertEqual(post(url, push), ACCEPTED)
+        data = '{"ref":"refs/heads/main","commits.1.id":1,"no.such":null,"header:X-GitHub-Event":"push"}'
+        self.expect_runs(data, data, "")
+
+    def test_only_rotate_and_rm_end_a_url(self):
+        original = self.node.run("export").stdout
+        [url] = self.hook("add")
+        exported = self.node.run("export").stdout
+        self.assertIn("# webhook on one", exported)
+        for text in (original, exported):
+            self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=text)
+        self.assertEqual(self.node.ask("apply", "-", stdin=original + "    every: 30d\n")["changed"], ["deploy"])
+        self.node.run("set", "deploy", "--note", "changed")
+        self.assertEqual(post(url, "fail", "webhook-id: 1"), ACCEPTED)
+        self.expect_runs("fail")
+        self.node.run("retry", "deploy", "--wait", status=1)
+        self.expect_runs("fail", "fail")
+        [new] = self.hook("rotate")
+        self.node.run("apply", "-", stdin=exported)
+        self.assertEqual([post(each, "", "webhook-id: 1") for each in (url, new)], [WRONG_TOKEN, DUPLICATE])
+        self.hook("rm")
+        self.node.run("apply", "-", stdin=exported)
+        fleet.wait_until(lambda: post(new) == (0, None), 30, "the port is closed")
+
+    def test_bad_commands_permissions_and_a_port_in_use(self):
+        for options in (["--port", "80"], ["--field", "a,b"], ["--field", "a", "--no-body"], ["--listen", "x"]):
+            self.hook("add", *options, status=2)
+        self.hook("add", "--gateway", "nobody", status=4)
+        self.hook("rotate", status=4)
+        for name, scope, cause in (("a", "--action=trigger", "`define`"), ("b", "--action=define", "`trigger`"),
+                                   ("c", "--label=site=lab", "labels of your key")):
+            key = self.node.operator(name, scope, "--namespace=main", *(fleet.USER if name != "a" else ()))
+            self.assertIn(cause, self.node.run("hook", "add", "deploy", "--operator", key, status=1).stderr)
+        with socket.create_server((self.node.address, 5281)):
+            [url] = self.hook("add", "--operator", self.node.operator("thief"), status=5)
+            self.assertIn("cannot listen", str(self.node.status()["problems"]))
+        fleet.wait_until(lambda: post(url) == ACCEPTED, 30, "the gateway gets the port")
+        self.hook("add", status=1)
+        text = self.node.run("export").stdout
+        self.node.run("key", "revoke", "thief")
+        self.assertEqual(post(url), (409, "job_denied"))
+        self.assertIn("loses its webhook", self.node.run("apply", "-", stdin=text).stderr)
+        self.assertEqual(self.node.ask("hook", "list")["items"], [])
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,158 @@
+// scenario_webhooks.c - deliveries through two gateways: copies, failover, expiry, edits and forgeries.
+#include "node/core/core_state.h"
+#include "tests/sim/world/scenario.h"
+
+static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
+static const struct sim_job DEPLOY = {
+    .name = "deploy", .waits = &EVENT, .webhook = {.gateways = "n1,n2", .port = 5281}};
+
+static struct sim *begin(size_t node_count, const struct sim_job *job)
+{
+    struct sim *sim = scenario_begin(7, node_count, "2026-09-22 10:00:20");
+    scenario_define(sim->nodes[0], job);
+    sim_run(sim, MINUTES(11));
+    return sim;
+}
+
+// Returns true if the node made an event of the delivery.
+static bool deliver(struct sim_node *node, uint8_t id)
+{
+    const size_t count = node->core->self.events.count;
+    const struct webhook_report report = {.job = "main/deploy", .client = UINT32_MAX, .id = {{id}}};
+    sim_node_step(node, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &report});
+    return node->core->self.events.count > count;
+}
+
+static void add_run(const struct control_reply *reply, void *count)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && !reply->is.run.is_task)
+        *(uint64_t *)count += MAX_OF(reply->is.run.count, UINT64_C(1));
+}
+
+// Returns the number of runs in the history, whatever their outcome.
+static uint64_t count_runs(struct sim_node *node)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = "main/deploy", .run = "", .limit = 100};
+    uint64_t count = 0;
+    scenario_request(node, &request, add_run, &count);
+    return count;
+}
+
+static void simultaneous_copies_run_once_across_a_failover(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5, &DEPLOY);
+    for (uint8_t id = 1; id <= 10; id++) {
+        assert_true(deliver(sim->nodes[0], id) && deliver(sim->nodes[1], id));
+        sim_run(sim, SECONDS(10));
+        assert_int_equal(scenario_starts(sim, "deploy"), id);
+    }
+    sim_node_power_cut(scenario_owner(sim, "deploy"));
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "deploy"), 10);
+    assert_int_equal(count_runs(scenario_owner(sim, "deploy")), 10);
+    scenario_end(sim);
+}
+
+static void all_nodes_choose_the_same_copy(void **state)
+{
+    (void)state;
+    struct sim_job job = DEPLOY;
+    job.spread = DEFINITION_SPREAD_ALL;
+    struct sim *sim = begin(3, &job);
+    assert_true(deliver(sim->nodes[0], 1) && deliver(sim->nodes[1], 1));
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "deploy"), 3);
+    assert_int_equal(count_runs(sim->nodes[2]), 1);
+    scenario_end(sim);
+}
+
+static void a_late_copy_starts_nothing_and_the_id_lasts_a_day(void **state)
+{
+    (void)state;
+    struct sim_job job = DEPLOY;
+    job.node = "n2";
+    struct sim *sim = begin(2, &job);
+    sim_net_isolate(sim, 0);
+    assert_true(deliver(sim->nodes[0], 1));
+    sim_run(sim, MINUTES(10));
+    assert_true(deliver(sim->nodes[1], 1));
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "deploy"), 1);
+    sim_net_heal_all(sim);
+    sim_run(sim, HOURS(2));
+    assert_int_equal(count_runs(sim->nodes[1]), 1);
+    sim_node_power_cut(sim->nodes[0]);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, HOURS(21));
+    sim_node_switch_on(sim->nodes[0]);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(30));
+    assert_false(deliver(sim->nodes[0], 1));
+    sim_run(sim, MINUTES(40));
+    assert_int_equal(scenario_starts(sim, "deploy"), 1);
+    assert_true(deliver(sim->nodes[0], 1));
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "deploy"), 2);
+    scenario_end(sim);
+}
+
+static void an_accepted_delivery_that_cannot_run_gets_a_record(void **state)
+{
+    (void)state;
+    struct sim_job job = DEPLOY;
+    job.node = "n3";
+    struct sim *sim = begin(3, &job);
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, MINUTES(2));
+    assert_true(deliver(sim->nodes[0], 1) && deliver(sim->nodes[1], 1));
+    sim_run(sim, MINUTES(65));
+    assert_true(deliver(sim->nodes[0], 2));
+    sim_run(sim, MINUTES(1));
+    job.webhook = (struct definition_webhook){0};
+    scenario_define(sim->nodes[0], &job);
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(scenario_starts(sim, "deploy"), 0);
+    assert_int_equal(count_runs(sim->nodes[0]), 2);
+    scenario_end(sim);
+}
+
+static void another_node_can_neither_forge_nor_suppress_a_delivery(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, &DEPLOY);
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    const struct webhook_report report = {.job = "main/deploy", .id = {{1}}};
+    struct event_record event;
+    assert_false(deliver(sim->nodes[2], 1));
+    assert_int_equal(webhooks_admit(&sim->nodes[0]->core->sources, &report, &event), WEBHOOK_ACCEPTED);
+    event.stamp = stamp_of_wall_ms(sim_wall_ms(sim));
+    event_record_encode(&event, &body);
+    envelope_sign(&sim->nodes[2]->identity->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
+    const struct bytes record = buffer_view(&envelope);
+    const struct control_request put = {
+        .kind = CONTROL_PUT, .job = "", .run = "", .records = &record, .record_count = 1};
+    sim_node_step(sim->nodes[2], &(struct event){.kind = EVENT_CONTROL,
+                                                 .is.control = {.client = UINT32_MAX, .request = put}});
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(sim->nodes[0]->core->self.events.count, 1);
+    assert_int_equal(count_runs(sim->nodes[0]), 0);
+    assert_true(deliver(sim->nodes[0], 1));
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "deploy"), 1);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(simultaneous_copies_run_once_across_a_failover),
+        cmocka_unit_test(all_nodes_choose_the_same_copy),
+        cmocka_unit_test(a_late_copy_starts_nothing_and_the_id_lasts_a_day),
+        cmocka_unit_test(an_accepted_delivery_that_cannot_run_gets_a_record),
+        cmocka_unit_test(another_node_can_neither_forge_nor_suppress_a_delivery),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
