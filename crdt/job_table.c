@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define HOUR_MS      (3600LL * 1000)
 #define TABLE_OLD_MS (35 * 24 * HOUR_MS)
@@ -22,12 +23,55 @@ static int compare_request(const struct tree_node *node, const void *key)
                       sizeof(struct record_id));
 }
 
+struct request_key {
+    const char *namespace_name, *name;
+    struct record_id id;
+};
+
+static struct request_key key_of(const struct table_run_request *request)
+{
+    return (struct request_key){request->body.namespace_name, request->body.name, request->record->id};
+}
+
+static const struct table_run_request *request_of(const struct tree_node *by_job)
+{
+    return (const void *)((const char *)by_job - offsetof(struct table_run_request, by_job));
+}
+
+static int compare_job_name(const struct tree_node *node, const struct request_key *key)
+{
+    const int order = strcmp(request_of(node)->body.namespace_name, key->namespace_name);
+    return order ? order : strcmp(request_of(node)->body.name, key->name);
+}
+
+static int compare_request_by_job(const struct tree_node *node, const void *key)
+{
+    const int order = compare_job_name(node, key);
+    return order ? order : compare_request(&request_of(node)->by_id, &((const struct request_key *)key)->id);
+}
+
+const struct table_run_request *table_next_request_of(const struct table *table, const char *job,
+                                                      const struct table_run_request *last)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    if (!table->requests.count || !name_split_job(job, namespace_name, name))
+        return NULL;
+    do {
+        const struct request_key key =
+            last ? key_of(last) : (struct request_key){.namespace_name = namespace_name, .name = name};
+        const struct tree_node *node = tree_find_after(&table->requests_by_job, &key);
+        last = node && compare_job_name(node, &key) == 0 ? request_of(node) : NULL;
+    } while (last && !last->record->is_live);
+    return last;
+}
+
 void table_init(struct table *table)
 {
     *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded)};
     tree_init(&table->records, compare_record);
     tree_init(&table->jobs, table_job_compare);
     tree_init(&table->requests, compare_request);
+    tree_init(&table->requests_by_job, compare_request_by_job);
 }
 
 static void request_free(struct table_run_request *request)
@@ -139,6 +183,8 @@ static void add_request(struct table *table, struct table_record *record)
     table_record_run_request(record, &request->arena, &request->body);
     tree_add(&table->records, &record->by_id, &record->id);
     tree_add(&table->requests, &request->by_id, &record->id);
+    const struct request_key key = key_of(request);
+    tree_add(&table->requests_by_job, &request->by_job, &key);
     update_request(table, record);
 }
 
@@ -381,6 +427,8 @@ static void drop(struct table *table, struct table_record *record)
         return;
     }
     struct table_run_request *request = tree_remove(&table->requests, &record->id);
+    const struct request_key key = key_of(request);
+    tree_remove(&table->requests_by_job, &key);
     record_forget(table, record);
     table->generation++;
     request_free(request);

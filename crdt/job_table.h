@@ -20,6 +20,7 @@
 
 struct table_run_request {
     struct tree_node by_id; // must be the first member
+    struct tree_node by_job;
     struct table_record *record;
     struct run_request body; // decoded body of `record`
     struct arena arena;
@@ -28,9 +29,10 @@ struct table_run_request {
 enum { TABLE_PRUNE_COUNT = 512 };
 
 struct table {
-    struct tree records;  // struct table_record, by record id
-    struct tree jobs;     // struct table_job, by name; the secrets follow the jobs
-    struct tree requests; // struct table_run_request, by record id
+    struct tree records;         // struct table_record, by record id
+    struct tree jobs;            // struct table_job, by name; the secrets follow the jobs
+    struct tree requests;        // struct table_run_request, by record id
+    struct tree requests_by_job; // the same requests, by job name and then record id
     struct fingerprint live;
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
@@ -87,10 +89,10 @@ int table_submit(struct table *table, const struct authority_log *log, struct by
 
 // Checks again whether the signer of each record is authorized. Call after the authority log changed.
 void table_recheck(struct table *table, const struct authority_log *log);
-// Drops run requests and pauses a day after they end, and superseded records older than 35 days. The time is
-// rounded down to the hour so that nodes with slightly different clocks agree. Call at startup and every few
-// minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call again soon while
-// `pruning` is set.
+// Drops expired transient jobs, run requests and pauses a day after they end, and superseded records older
+// than 35 days. The time is rounded down to the hour so that nodes with slightly different clocks agree. Call
+// at startup and every few minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call
+// again soon while `pruning` is set.
 void table_prune(struct table *table, int64_t wall_ms);
 
 // --- queries ---
@@ -112,6 +114,9 @@ const struct table_record *table_find_record(const struct table *table, const st
 // lost permission. Pass NULL to get the first.
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last);
+// Like table_next_run_request(), for the requests about one job ("namespace/name").
+const struct table_run_request *table_next_request_of(const struct table *table, const char *job,
+                                                      const struct table_run_request *last);
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
 bool table_run_request_is_denied(const struct table_run_request *request);
 

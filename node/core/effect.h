@@ -38,6 +38,7 @@ enum effect_write_kind {
     // Notes that a peer will not send the history of `job` up to and including before_ms, unless this node
     // has that due time or has pruned it
     EFFECT_WRITE_OMITTED,
+    EFFECT_WRITE_FORGET, // delete all history and output of `job`, finished or not
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -63,7 +64,7 @@ struct effect_write {
     struct event_log_entry log_entry;
     const char *key; // used by META
     struct bytes value;
-    const char *job; // job name, for EFFECT_WRITE_RETAIN, EFFECT_WRITE_UNDO and EFFECT_WRITE_OMITTED
+    const char *job; // job name, for RETAIN, UNDO, OMITTED and FORGET
     int64_t before_ms, after_ms;
     // For EFFECT_WRITE_UNDO: true if peers may still have the deleted history. One record can hold several
     // entries. If only some of them are deleted, the record is then treated as missing, so that it can be

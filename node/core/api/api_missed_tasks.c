@@ -26,6 +26,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 
@@ -56,7 +57,8 @@ static bool has_returned(const struct api *api)
 
 static bool is_own(const struct api *api, const struct job *job)
 {
-    return job && job->row && job->spec.is_per_node && jobs_runs_on(api->jobs, job, &api->self->id);
+    return job && job->row && job->spec.is_per_node && !transient_is_job(job->name) &&
+           jobs_runs_on(api->jobs, job, &api->self->id);
 }
 
 static uint32_t task_limit(const struct api *api)

@@ -26,6 +26,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -195,7 +196,8 @@ const struct job *api_find_with_offline(const struct api *api, const struct answ
 {
     for (size_t i = jobs_count_up_to(api->jobs, after); !answer->local && i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if ((!answer->job[0] || strcmp(answer->job, job->name) == 0) && api_count_offline(api, job))
+        if ((answer->job[0] ? strcmp(answer->job, job->name) == 0 : !transient_is_job(job->name)) &&
+            api_count_offline(api, job))
             return job;
     }
     return NULL;

@@ -1,17 +1,21 @@
 #include "node/core/api/api.h"
 
 #include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/links.h"
 #include "node/core/triggers/sources/webhooks.h"
 #include "proto/record/change_records.h"
 #include "proto/record/signed_envelope.h"
+#include "proto/record/transient_job.h"
 
 static bool is_run_request(const struct envelope *envelope)
 {
@@ -65,6 +69,39 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
     answer->ticket = MAX_OF(answer->ticket, result.ticket);
 }
 
+static bool push_to(struct api *api, const struct node_id *id, struct bytes records)
+{
+    return !node_id_equal(id, &api->self->id) && !fleet_is_offline(api->fleet, id) &&
+           fleet_profile(api->fleet, id) == PROFILE_LAN && links_send(api->net, id, MESSAGE_RECORDS, records);
+}
+
+// Sends a request about a transient per-node job, with the definition, straight to the job's nodes. An
+// operator waits for the slowest of them, and the first wave of gossip usually misses a few.
+static void push_request(struct api *api, const struct hash *id)
+{
+    enum { NODE_COUNT_MAX = 64 };
+    const struct table_run_request *row = table_find_run_request(&api->self->table, &(struct record_id){*id});
+    char name[NAME_JOB_SIZE];
+    if (!row || !transient_is_job(row->body.name))
+        return;
+    name_join_job(row->body.namespace_name, row->body.name, name);
+    const struct job *job = jobs_find(api->jobs, name);
+    if (!job || !job->row || !job->spec.is_per_node)
+        return;
+    const struct bytes records[] = {table_record_bytes(job->row->active), table_record_bytes(row->record)};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct owner_rank rank;
+    size_t count = 0;
+    message_list_encode(records, COUNT_OF(records), &body);
+    owner_rank(api->jobs, job, NULL, 0, &rank);
+    for (size_t i = 0; i < rank.count; i++) // replicas first, since they drop the results of an unknown job
+        count += push_to(api, &rank.nodes[i], buffer_view(&body));
+    for (const struct directory_node *node = NULL;
+         count < NODE_COUNT_MAX && (node = jobs_next_node(api->jobs, job, node));)
+        if (!node_id_is_among(&node->id, rank.nodes, rank.count))
+            count += push_to(api, &node->id, buffer_view(&body));
+}
+
 void api_put(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
@@ -73,6 +110,9 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     for (size_t i = 0; i < request->record_count; i++)
         ingest_one(api, answer, request->records[i]);
     ingest_apply_changes(api->ingest);
+    for (size_t i = 0; i < answer->put_count; i++)
+        if (answer->puts[i].outcome == CONTROL_PUT_ADDED)
+            push_request(api, &answer->puts[i].record);
     if (answer->follow || answer->ticket <= api->self->settled_ticket)
         api_put_done(api, answer);
 }

@@ -23,7 +23,6 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -81,14 +80,10 @@ static bool has_expiries(const struct api *api)
 static void collect_requests(const struct api *api, const struct job *job, struct expired_list *list)
 {
     for (const struct table_run_request *row = NULL;
-         (row = table_next_run_request(&api->self->table, row));) {
+         (row = table_next_request_of(&api->self->table, job->name, row));) {
         const struct run_request *request = &row->body;
-        char name[NAME_JOB_SIZE];
         if (!is_in_pass(api, request->not_after_ms) || request->action != RUN_REQUEST_RUN ||
             request->incarnation != job->incarnation || table_run_request_is_denied(row))
-            continue;
-        recovery_request_job(request, name);
-        if (strcmp(name, job->name) != 0)
             continue;
         const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                       MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),

@@ -3,6 +3,8 @@
 // The run's records are queried again whenever this node stores an outcome of the run, or one of the queried
 // nodes reports that it has (MESSAGE_CAUSE_CHANGED). A slow poll covers lost messages, and the outcomes that
 // leave no record: a node goes offline, or the request expires.
+//
+// A request with a `limit` is answered after that many ms at the latest, with the rows as they are then.
 #include "node/core/api/api.h"
 
 #include "crdt/job_table.h"
@@ -51,6 +53,7 @@ enum {
     ANSWER_WAIT_POLL_MS = 500, // the first interval; later ones are half the time waited so far
     ANSWER_WAIT_POLL_MS_MAX = 5000,
     ANSWER_WAIT_TASK_MS = 4, // pause between two queries for each task, since a query reads all tasks again
+    ANSWER_WAIT_MANY_COUNT = 100, // with fewer tasks, that pause shrinks in proportion
     // How long to keep waiting for news of a manual run after its request has expired
     ANSWER_WAIT_LONGEST_MS = 15000,
 };
@@ -81,9 +84,13 @@ static void wait_longer(struct api *api, struct answer *answer, size_t task_coun
     const uint64_t now_ms = api->self->now_ms;
     const uint64_t poll_ms = MIN_OF((now_ms - answer->began_ms) / 2, (uint64_t)ANSWER_WAIT_POLL_MS_MAX);
     answer->stage = ANSWER_WAITING;
-    answer->rest_ms = now_ms + task_count * ANSWER_WAIT_TASK_MS;
+    answer->rest_ms = now_ms + task_count * ANSWER_WAIT_TASK_MS *
+                                   MIN_OF(task_count, (size_t)ANSWER_WAIT_MANY_COUNT) /
+                                   ANSWER_WAIT_MANY_COUNT;
     answer->poll_ms =
         answer->rest_ms + (answer->is_stale ? 0 : MAX_OF(poll_ms, (uint64_t)ANSWER_WAIT_POLL_MS));
+    if (answer->limit)
+        answer->poll_ms = MIN_OF(answer->poll_ms, answer->began_ms + answer->limit);
     history_deinit(&answer->history);
 }
 
@@ -99,13 +106,17 @@ void api_wait_done(struct api *api, struct answer *answer)
                      "nodes are offline");
         return;
     }
-    if (!dues || !has_ended(api, dues)) {
+    const bool may_wait = !answer->limit || api->self->now_ms < answer->began_ms + answer->limit;
+    if (may_wait && (!dues || !has_ended(api, dues))) {
         wait_longer(api, answer, dues ? dues->task_count : 0);
         return;
     }
-    api_reply_due(api, answer, dues, dues);
-    api_reply_tasks(api, answer, dues);
-    answer_close(api->answers, answer, api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
+    if (dues) {
+        api_reply_due(api, answer, dues, dues);
+        api_reply_tasks(api, answer, dues);
+    }
+    answer_close(api->answers, answer,
+                 answer->limit || api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
 }
 
 void api_wait_poll(struct api *api, struct answer *answer)

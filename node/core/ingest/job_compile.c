@@ -28,6 +28,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/retention_timer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/orphan_runs.h"
@@ -48,6 +49,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/member_records.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -360,7 +362,10 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_SIZE];
     name_join_job(key.namespace_name, key.name, name);
-    subscriptions_job(&ingest->answers->watch, name);
+    if (!transient_is_job(name))
+        subscriptions_job(&ingest->answers->watch, name);
+    if (retention_forget_expired(ingest->ledger, name))
+        anti_entropy_recheck(ingest->ledger); // for the records that close its open runs
     retired_update(ingest, row, jobs_find(ingest->jobs, name));
     struct job *job = row->active ? jobs_get(ingest->jobs, name) : jobs_find(ingest->jobs, name);
     if (!job)

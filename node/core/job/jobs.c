@@ -18,6 +18,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/member_records.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -190,6 +191,8 @@ static struct jobs_retention history_of_deleted(const struct jobs *jobs, const s
 
 struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name)
 {
+    if (transient_is_job(name)) // its history shows that it must not start again, and expires with it
+        return (struct jobs_retention){0};
     const struct job *job = jobs_find(jobs, name);
     const struct definition *definition = job ? jobs_definition(jobs, job) : NULL;
     if (!definition)

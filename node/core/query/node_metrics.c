@@ -137,7 +137,8 @@ struct walk {
 
 static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
 {
-    const bool may_report = worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name);
+    const bool may_report = !transient_is_job(job->name) &&
+                            worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name);
     bool reports = may_report && reports_on(ingest, job);
     bool is_read = !reports || health_report_load(ingest->schedule, job);
     if (!is_read || walk->held_count) {

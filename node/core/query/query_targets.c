@@ -19,6 +19,7 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -265,7 +266,7 @@ static bool ask_involved(struct ingest *ingest, struct answer *answer, const str
     for (size_t i = 0; i < ingest->jobs->count; i++) {
         const struct job *job = ingest->jobs->items[i];
         const bool has_tasks = job->spec.is_per_node || job->spec.fanout_kind;
-        if (!job->row ||
+        if (!job->row || transient_is_job(job->name) ||
             (has_others && job->spec.runs_anywhere && !has_tasks && !job->spec.max_clock_error_ms))
             continue;
         score_count += owner_view_get(ingest->jobs)->count;

@@ -8,6 +8,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +38,9 @@ static void add_job(struct ledger *ledger, const char *name)
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_job job = {0};
     struct owner_rank rank;
-    if (!replication_find_replicas(ledger, name, &rank))
+    // This walk also finds the records that were stored after their job had expired.
+    if (retention_forget_expired(ledger, name) || transient_has_expired(name, ledger->self->wall_ms) ||
+        !replication_find_replicas(ledger, name, &rank))
         return;
     memcpy(job.name, name, strlen(name) + 1);
     for (size_t i = 0; i < rank.count && !ledger->fleet->clone.is_passive; i++)

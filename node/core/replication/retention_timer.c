@@ -2,11 +2,13 @@
 
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "proto/record/transient_job.h"
 
 static void trim(struct ledger *ledger, const char *name)
 {
@@ -31,6 +33,17 @@ static const struct table_job *advance(struct ledger *ledger, const struct table
         name_join_job(key.namespace_name, key.name, ledger->retention.next);
     }
     return row;
+}
+
+bool retention_forget_expired(struct ledger *ledger, const char *name)
+{
+    if (!transient_has_expired(name, clock_aging_ms(ledger->self)))
+        return false;
+    outbox_write(
+        &ledger->self->outbox,
+        &(struct effect_write){.kind = EFFECT_WRITE_FORGET, .class = EFFECT_WRITE_MUST, .job = name});
+    settled_jobs_remove(&ledger->anti_entropy.settled, name);
+    return true;
 }
 
 void retention_tick(struct ledger *ledger)

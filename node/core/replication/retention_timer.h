@@ -20,5 +20,7 @@ struct retention {
 };
 
 void retention_tick(struct ledger *ledger); // call once per minute
+// Deletes the history of the job if it is a transient one that has expired. Returns true in that case.
+bool retention_forget_expired(struct ledger *ledger, const char *name);
 
 #endif

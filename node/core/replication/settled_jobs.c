@@ -98,6 +98,13 @@ void settled_jobs_add(struct settled_jobs *settled, const char *job, const struc
     settled->items[at] = (struct settled_job){.name_key = name, .replicas = *replicas};
 }
 
+void settled_jobs_remove(struct settled_jobs *settled, const char *job)
+{
+    size_t at;
+    if (find(settled, name_key(job), &at))
+        SORTED_REMOVE(settled->items, settled->count, at);
+}
+
 void settled_jobs_add_recent(struct settled_jobs *settled, const char *job,
                              const struct settled_replicas *replicas)
 {

@@ -43,6 +43,7 @@ struct settled_job *settled_jobs_find(const struct settled_jobs *settled, const 
 bool settled_jobs_has(const struct settled_jobs *settled, const char *job,
                       const struct settled_replicas *replicas);
 void settled_jobs_add(struct settled_jobs *settled, const char *job, const struct settled_replicas *replicas);
+void settled_jobs_remove(struct settled_jobs *settled, const char *job);
 // Notes that these replicas have the job's recent history. They are stand-ins unless they have the rest too.
 void settled_jobs_add_recent(struct settled_jobs *settled, const char *job,
                              const struct settled_replicas *replicas);

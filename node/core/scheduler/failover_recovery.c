@@ -52,14 +52,10 @@ bool recovery_is_cancelled(const struct schedule *schedule, const struct job *jo
                            const struct attempts_row *due, int64_t since_ms)
 {
     for (const struct table_run_request *row = NULL;
-         (row = table_next_run_request(&schedule->self->table, row));) {
+         (row = table_next_request_of(&schedule->self->table, job->name, row));) {
         const struct run_request *request = &row->body;
-        char name[NAME_JOB_SIZE];
-        if (request->action != RUN_REQUEST_CANCEL)
-            continue;
-        recovery_request_job(request, name);
-        if (!table_run_request_is_denied(row) && recovery_targets_self(schedule, request) &&
-            request->incarnation == job->incarnation && strcmp(name, job->name) == 0 &&
+        if (request->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
+            recovery_targets_self(schedule, request) && request->incarnation == job->incarnation &&
             targets_due(request, due) && stamp_wall_ms(request->stamp) >= since_ms)
             return true;
     }

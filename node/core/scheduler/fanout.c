@@ -19,6 +19,7 @@
 #include "node/ledger/rollout_batches.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -313,6 +314,9 @@ static int64_t deadline_ms(const struct fanout *fanout)
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);
     if (event)
         return event->expires_ms;
+    // `exec --within` says for how long offline nodes may return
+    if (request && transient_is_job(job->name) && rollout_awaits_nodes(row_of(fanout)))
+        return request->body.not_after_ms;
     if (request)
         return request->body.not_after_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
     if (attempts_is_event(key) && key->trigger < fanout->version->trigger_count &&

@@ -8,6 +8,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
@@ -31,6 +32,7 @@ enum {
     GRACE_MS = 2000,
     // For this long after a request expires unexecuted, an outcome may still be recorded for it
     CLOSE_MS = 300 * 1000,
+    SYNC_MS = 5000, // time for the rest of the job table to follow a request that arrives late
 };
 
 // Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
@@ -102,15 +104,42 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     return open_hold_cause(schedule->jobs, job, &key, at_ms, row->body.not_after_ms);
 }
 
+// Returns the earliest start. A node that learns of a transient job late is catching up, and waits for the
+// records that follow, because one may be a cancellation.
+static int64_t start_ms(const struct schedule *schedule, const struct job *job,
+                        const struct run_request *request)
+{
+    const struct self *self = schedule->self;
+    const int64_t age_ms = self->wall_ms - request->not_before_ms;
+    const bool is_late = age_ms > SYNC_MS || age_ms > (int64_t)(self->now_ms - schedule->fleet->returned_ms);
+    return is_late && job->spec.is_per_node && transient_is_job(job->name)
+               ? MIN_OF(self->wall_ms + SYNC_MS, request->not_after_ms - GRACE_MS)
+               : request->not_before_ms;
+}
+
 // Starts a manual run. Its details go to the event log, because the request itself is deleted after a day.
 static void run_now(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
                                      .target = jobs_target(schedule->jobs, job),
                                      .cause = row->record->id.hash};
-    if (!attempts_find(&job->attempts, &key) && !schedule_is_waiting(job, &key))
+    const bool is_new = !attempts_find(&job->attempts, &key) && !schedule_is_waiting(job, &key);
+    if (is_new)
         event_log_write(schedule->self, job, &key, manual_runs_describe(schedule->self, row).packed);
-    schedule_run_request(schedule, job, &key.cause, row->body.not_before_ms);
+    if (is_new && transient_is_job(job->name) &&
+        recovery_is_cancelled(schedule, job, &(struct attempts_row){.key = key},
+                              stamp_wall_ms(row->body.stamp)))
+        schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
+    else
+        schedule_run_request(schedule, job, &key.cause, start_ms(schedule, job, &row->body));
+}
+
+// The outcomes of a transient job are loaded at every start, so its requests need no limit on their age.
+static bool is_current(const struct run_request *request, int64_t wall_ms)
+{
+    if (transient_is_job(request->name))
+        return request->action == RUN_REQUEST_CANCEL || wall_ms <= request->not_after_ms;
+    return wall_ms <= MIN_OF(request->not_after_ms, stamp_wall_ms(request->stamp) + MAX_AGE_MS);
 }
 
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
@@ -120,8 +149,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     recovery_request_job(request, name);
     struct job *job = jobs_find(schedule->jobs, name);
     if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request) ||
-        request->not_after_ms < schedule->self->wall_ms ||
-        (stamp_wall_ms(request->stamp) + MAX_AGE_MS < schedule->self->wall_ms && !transient_is_job(name)))
+        !is_current(request, schedule->self->wall_ms))
         return;
     if (request->action == RUN_REQUEST_CANCEL) {
         const struct run_id *run = run_id_equal(&request->run, &(struct run_id){{0}}) ? NULL : &request->run;
@@ -151,10 +179,8 @@ void manual_runs_resume(struct schedule *schedule, const char *job)
     AUTO_FREE const struct table_run_request **rows = NULL;
     size_t count = 0, capacity = 0;
     for (const struct table_run_request *row = NULL;
-         (row = table_next_run_request(&schedule->self->table, row));) {
-        char name[NAME_JOB_SIZE];
-        recovery_request_job(&row->body, name);
-        if (row->body.action == RUN_REQUEST_RUN && strcmp(name, job) == 0)
+         (row = table_next_request_of(&schedule->self->table, job, row));) {
+        if (row->body.action == RUN_REQUEST_RUN)
             *APPEND(rows, count, capacity) = row;
     }
     if (count)

@@ -4,6 +4,7 @@
 
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/job_records.h"
+#include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
 
@@ -307,6 +308,30 @@ static int add_omitted(struct database *database, const struct effect_write *wri
     return database_run(database, sql, SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->before_ms)));
 }
 
+static int forget_job(struct database *database, const char *job)
+{
+    static const char *const of_run[] = {
+        "DELETE FROM ledger WHERE row IN (SELECT ledger" SCHEMA_OF_RUN(
+            "segment", "?1") ") AND NOT EXISTS "
+                             "(SELECT 1 FROM segment s WHERE s.ledger = ledger.row AND s.run <> ?1)",
+        "DELETE FROM segment WHERE (ledger, position) IN (SELECT ledger, position" SCHEMA_OF_RUN("segment",
+                                                                                                 "?1") ")"};
+    static const char *const of_job[] = {
+        ("DELETE FROM ledger WHERE row IN (SELECT ledger FROM item WHERE job = ?1) AND NOT EXISTS "
+         "(SELECT 1 FROM item i WHERE i.ledger = ledger.row AND i.job <> ?1)"),
+        "DELETE FROM item WHERE job = ?1", "DELETE FROM cursor WHERE job = ?1",
+        "DELETE FROM pruned WHERE job = ?1", "DELETE FROM omitted WHERE job = ?1"};
+    struct run_id run;
+    int outcome = 0;
+    sqlite3_stmt *runs =
+        database_prepare(database, "SELECT DISTINCT run FROM item WHERE job = ?1", SQL_VALUES(SQL_TEXT(job)));
+    while (!outcome && database_next(database, runs, &outcome))
+        if (database_column_id(runs, 0, run.b, sizeof run.b))
+            outcome = run_all(database, of_run, COUNT_OF(of_run), SQL_VALUES(SQL_ID(run)));
+    sqlite3_reset(runs);
+    return outcome ? outcome : run_all(database, of_job, COUNT_OF(of_job), SQL_VALUES(SQL_TEXT(job)));
+}
+
 int writer_perform(struct database *database, const struct effect_write *write)
 {
     switch (write->kind) {
@@ -328,6 +353,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return purge(database, &write->signer);
     case EFFECT_WRITE_OMITTED:
         return add_omitted(database, write);
+    case EFFECT_WRITE_FORGET:
+        return forget_job(database, write->job);
     case EFFECT_WRITE_RETAIN:
         return 0; // old history is deleted in small steps by commit_batches.c, not here
     }

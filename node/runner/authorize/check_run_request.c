@@ -7,6 +7,7 @@
 
 #include "node/runner/authorize/start_check.h"
 #include "proto/base/text.h"
+#include "proto/record/transient_job.h"
 
 // Appends `words` to the command. Returns false if the arena is full.
 static bool append_arguments(struct definition *definition, const char *const *words, size_t count,
@@ -99,8 +100,10 @@ int check_run_request(struct check *check)
     if (!check->request)
         return check_need(check, &check->start->cause_record);
     const struct run_request *request = &check->request->request;
-    struct permission_request permission = permission_for_run_request(
-        request->namespace_name, request->user, request->stamp, request->authority_number);
+    // A transient job was signed for one run, so only a key that could define it may start it.
+    const char *user = transient_is_job(request->name) ? check->definition.user : request->user;
+    struct permission_request permission =
+        permission_for_run_request(request->namespace_name, user, request->stamp, request->authority_number);
     permission.record = &check->request->id;
     permission.labels = &check->self->labels;
     int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &permission);

@@ -8,6 +8,7 @@
 #include "node/calendar/due_times.h"
 #include "node/ledger/guarantee.h"
 #include "node/runner/exec/environment.h"
+#include "proto/record/transient_job.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
 
@@ -143,6 +144,8 @@ static int rule_definition(struct check *check)
         return check_need(check, &check->start->definition);
     const struct rollback_entry *latest =
         rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name);
+    if (transient_has_expired(definition->name, check->context->wall_ms))
+        return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
     if (is_forgotten(check, latest))
         return check_need(check, &check->start->definition);
     uint64_t incarnation = latest ? rollback_incarnation(latest) : 0;

@@ -97,6 +97,7 @@ static void try_parked(struct runner *runner, const struct verified_answer *answ
 static void flush_records(struct runner *runner)
 {
     if (verified_is_unsynced(&runner->verified)) {
+        rollback_expire(&runner->verified.rollback, clock_wall_ms());
         int r = verified_sync(&runner->verified);
         if (r != 0)
             process_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));

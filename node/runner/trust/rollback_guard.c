@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "crdt/permission_check.h"
+#include "proto/record/transient_job.h"
 
 enum {
     SLOT_COUNT_MIN = 64,
     COMPACT_SIZE_MIN = 32 * 1024,
+    ENTRY_SIZE = 192, // approximate size in the file of an entry without pauses
     FORMAT = 2,
 };
 
@@ -64,12 +66,10 @@ static void set_definition(struct rollback_guard *guard, struct rollback_entry *
     link_id(guard, entry);
 }
 
-static void grow(struct rollback_guard *guard)
+static void rehash(struct rollback_guard *guard, size_t slot_count)
 {
     struct rollback_guard old = *guard;
-    if (guard->count * 4 < guard->slot_count * 3)
-        return;
-    guard->slot_count = MAX_OF(old.slot_count * 2, (size_t)SLOT_COUNT_MIN);
+    guard->slot_count = MAX_OF(slot_count, (size_t)SLOT_COUNT_MIN);
     guard->slots = base_alloc(guard->slot_count, sizeof(struct rollback_entry *));
     guard->by_id = base_alloc(guard->slot_count, sizeof(struct rollback_entry *));
     for (size_t i = 0; i < old.slot_count; i++) {
@@ -93,7 +93,8 @@ static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t jo
     struct rollback_entry *entry = find(guard, job);
     if (entry || guard->count >= LIMIT_JOB_COUNT_MAX)
         return entry;
-    grow(guard);
+    if (guard->count * 4 >= guard->slot_count * 3)
+        rehash(guard, guard->slot_count * 2);
     entry = base_alloc(1, sizeof *entry);
     memcpy(entry->job, job, 16);
     guard->slots[find_slot(guard, job)] = entry;
@@ -107,7 +108,12 @@ static struct rollback_entry *get_named(struct rollback_guard *guard, const char
 {
     uint8_t job[16];
     hash_name(namespace_name, name, is_secret, job);
-    return get(guard, job);
+    struct rollback_entry *entry = get(guard, job);
+    if (entry && !is_secret && transient_is_job(name)) {
+        entry->expires_ms = transient_expires_ms(name);
+        guard->next_expiry_ms = MIN_OF(guard->next_expiry_ms, entry->expires_ms);
+    }
+    return entry;
 }
 
 const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
@@ -274,6 +280,7 @@ static void encode(const struct rollback_entry *entry, struct buffer *out)
         buffer_add_u64(out, entry->lifts[i].stamp);
         add_signed(out, &entry->lifts[i].by);
     }
+    buffer_add_u64(out, (uint64_t)entry->expires_ms);
 }
 
 static void decode_pauses(struct reader *reader, struct rollback_entry *entry)
@@ -318,6 +325,7 @@ static void load_entry(void *context, struct bytes payload)
     read_signed(&reader, &definition.by);
     set_definition(guard, entry, &definition);
     decode_pauses(&reader, entry);
+    entry->expires_ms = (int64_t)reader_u64(&reader);
 }
 
 static int append(struct append_log *log, const struct rollback_entry *entry)
@@ -350,15 +358,40 @@ int rollback_open(struct rollback_guard *guard, int directory)
     return r;
 }
 
+static void free_entry(struct rollback_entry *entry)
+{
+    free(entry->pauses);
+    free(entry->lifts);
+    free(entry);
+}
+
+void rollback_expire(struct rollback_guard *guard, int64_t wall_ms)
+{
+    const size_t before = guard->count;
+    if (wall_ms < guard->next_expiry_ms)
+        return;
+    guard->next_expiry_ms = INT64_MAX;
+    for (size_t i = 0; i < guard->slot_count; i++) {
+        const int64_t expires_ms = guard->slots[i] ? guard->slots[i]->expires_ms : 0;
+        if (expires_ms > wall_ms) {
+            guard->next_expiry_ms = MIN_OF(guard->next_expiry_ms, expires_ms);
+        } else if (expires_ms) {
+            free_entry(guard->slots[i]);
+            guard->slots[i] = NULL;
+            guard->count--;
+        }
+    }
+    if (guard->count == before)
+        return;
+    rehash(guard, guard->slot_count);
+    guard->compact_at_bytes = MIN_OF(guard->compact_at_bytes, (uint64_t)guard->count * 2 * ENTRY_SIZE);
+}
+
 void rollback_close(struct rollback_guard *guard)
 {
-    for (size_t i = 0; i < guard->slot_count; i++) {
-        if (!guard->slots[i])
-            continue;
-        free(guard->slots[i]->pauses);
-        free(guard->slots[i]->lifts);
-        free(guard->slots[i]);
-    }
+    for (size_t i = 0; i < guard->slot_count; i++)
+        if (guard->slots[i])
+            free_entry(guard->slots[i]);
     free(guard->slots);
     free(guard->by_id);
     append_log_close(&guard->log);

@@ -59,7 +59,8 @@ struct rollback_lift { // cancellation of one pause by a resume record
 };
 
 struct rollback_entry {
-    uint8_t job[16]; // hash of the job name
+    uint8_t job[16];    // hash of the job name
+    int64_t expires_ms; // wall time at which a transient job expires, otherwise 0
     struct rollback_delete deleted;
     struct rollback_definition definition;
     struct rollback_pause *pauses; // owned
@@ -75,6 +76,7 @@ struct rollback_guard {
     struct rollback_entry **by_id; // slot_count hash chains, keyed by definition id
     size_t slot_count, count;
     uint64_t compact_at_bytes;
+    int64_t next_expiry_ms; // no entry expires before this wall time
 };
 
 int rollback_open(struct rollback_guard *guard, int directory) WARN_UNUSED;
@@ -109,6 +111,8 @@ int rollback_recheck(struct rollback_guard *guard, const struct authority_log *l
 // Call once when the log has a new head. If that entry changes an operator's scope, forgets the operator's
 // records that it does not list, because the job table may have dropped them. Returns 0 or -errno.
 int rollback_narrow(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
+// Forgets the transient jobs that have expired. Their names alone keep them from starting.
+void rollback_expire(struct rollback_guard *guard, int64_t wall_ms);
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
 int rollback_sync(struct rollback_guard *guard) WARN_UNUSED;
 

@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/transient_job.h"
 #include "tests/sim/world/sim.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/unit/support/support_records.h"
@@ -199,7 +200,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
     struct definition definition = {.namespace_name = "main",
                                     .authority_number = 1,
                                     .triggers = &shape->trigger,
-                                    .trigger_count = !job->batch.count,
+                                    .trigger_count =
+                                        !job->batch.count && (job->every_ms || !transient_is_job(job->name)),
                                     .zone = job->zone ? job->zone : "UTC",
                                     .argv = shape->argv,
                                     .argument_count = 1,
@@ -377,8 +379,9 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
     request.not_after_ms =
-        request.not_before_ms +
-        (find_or_add(sim, job)->job.batch.count ? LIMIT_RUN_REQUEST_MS_MAX / 2 : REQUEST_TTL_MS);
+        request.not_before_ms + (find_or_add(sim, job)->job.batch.count ? LIMIT_RUN_REQUEST_MS_MAX / 2
+                                 : transient_is_job(job)                ? 130 * 60 * 1000
+                                                                        : REQUEST_TTL_MS);
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");

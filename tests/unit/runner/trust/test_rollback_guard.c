@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "node/runner/trust/definition_cache.h"
+#include "proto/record/transient_job.h"
 #include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/support_trust.h"
 
@@ -299,6 +300,29 @@ static void definition_cache_evicts_least_recently_used(void **state)
     definition_cache_deinit(&cache);
 }
 
+static void transient_jobs_are_forgotten_across_restarts(void **state)
+{
+    struct world *world = *state;
+    const int64_t hour_ms = 3600 * 1000LL;
+    struct definition definition = support_definition("job");
+    assert_int_equal(define(world, 1, 1, 1), 0);
+    for (uint32_t i = 0; i < 1000; i++) {
+        const int64_t wall_ms = (490000 + i / 50) * hour_ms;
+        const struct rollback_signed by = by_number(10 + i);
+        transient_name(TRANSIENT_EXEC, i, wall_ms + 2 * hour_ms, definition.name);
+        assert_int_equal(rollback_define(&world->guard, &definition, &by), 0);
+        if (i % 50 < 49)
+            continue;
+        reopen(world);
+        rollback_expire(&world->guard, wall_ms);
+        assert_int_equal(rollback_sync(&world->guard), 0);
+        assert_true(rollback_has_definition(&world->guard, &by.id));
+    }
+    assert_int_equal(world->guard.count, 101);
+    assert_true(world->guard.log.size_bytes < 50000);
+    assert_non_null(rollback_find(&world->guard, "main", "job"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -310,6 +334,7 @@ int main(void)
         TEST(pruning_old_pauses_never_resumes_a_job),
         TEST(active_pauses_are_never_pruned),
         TEST(only_a_revocation_lowers_the_guard),
+        TEST(transient_jobs_are_forgotten_across_restarts),
         TEST(many_names_are_kept_and_the_file_is_rewritten),
         cmocka_unit_test(definition_cache_evicts_least_recently_used),
     };

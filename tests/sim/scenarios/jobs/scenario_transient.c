@@ -1,0 +1,123 @@
+// scenario_transient.c - transient jobs run once, also on a node that returns hours later, and leave nothing
+// behind when they expire. The simulator's run requests for them are valid for 130 minutes.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "node/io/store/database.h"
+#include "proto/record/transient_job.h"
+
+#define START "2026-09-22 10:50:00"
+
+static struct sim_job job_of(struct sim *sim, uint64_t life_ms, char name[NAME_SIZE])
+{
+    transient_name(TRANSIENT_EXEC, (uint32_t)sim->jobs->name_count, sim_wall_ms(sim) + (int64_t)life_ms,
+                   name);
+    return (struct sim_job){.name = name,
+                            .spread = DEFINITION_SPREAD_ALL,
+                            .on_lost = DEFINITION_ON_LOST_REPORT,
+                            .work = {"for=100", "say=100"}};
+}
+
+static void start(struct sim *sim, struct sim_job job)
+{
+    scenario_define(sim->nodes[0], &job);
+    scenario_run_now(sim->nodes[0], job.name);
+    sim_run(sim, SECONDS(1));
+}
+
+static int64_t count(struct sim_node *node, const char *sql)
+{
+    int64_t number = -1;
+    assert_int_equal(database_number(&node->disk.database, sql, NULL, &number), 0);
+    return number;
+}
+
+static void late_nodes_run_it_once(void **state)
+{
+    (void)state;
+    char late[NAME_SIZE], cancelled[NAME_SIZE], rolled[NAME_SIZE];
+    struct sim *sim = scenario_begin(1, 3, START);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    start(sim, job_of(sim, HOURS(9), late));
+    start(sim, job_of(sim, HOURS(9), cancelled));
+    scenario_cancel(sim->nodes[0], cancelled);
+    struct sim_job rollout = job_of(sim, HOURS(9), rolled);
+    rollout.spread = DEFINITION_SPREAD_ONE;
+    rollout.parts.kind = SPREAD_ROLLING;
+    start(sim, rollout);
+    // Its history pushes the first runs out of the recent records that a node loads when it starts.
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat", .every_ms = SECONDS(20)});
+    sim_run(sim, MINUTES(123));
+    sim_node_kill(sim->nodes[0]);
+    sim_node_start(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(count(sim->nodes[0], "SELECT COUNT(*) FROM item WHERE job GLOB '*.00000000.*'"), 2);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(8));
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(scenario_starts(sim, late), 2);
+    assert_int_equal(scenario_starts(sim, rolled), 2);
+    assert_int_equal(scenario_starts(sim, cancelled), 1);
+    scenario_end(sim);
+}
+
+static void nothing_remains_after_the_expiry(void **state)
+{
+    (void)state;
+    static const char ROWS[] =
+        "SELECT (SELECT COUNT(*) FROM ledger) + (SELECT COUNT(*) FROM item) + (SELECT COUNT(*) FROM segment) "
+        "+ (SELECT COUNT(*) FROM history_end) + (SELECT COUNT(*) FROM record WHERE kind BETWEEN 32 AND 35) + "
+        "(SELECT COUNT(*) FROM meta WHERE key GLOB '*.tmp*')";
+    char names[6][NAME_SIZE];
+    struct sim *sim = scenario_begin(2, 5, "2026-09-22 10:45:00");
+    sim_run(sim, MINUTES(10));
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        struct sim_job job = job_of(sim, MINUTES(1), names[i]);
+        job.spread = i % 2 ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
+        job.parts = i % 2 ? (struct spread){.kind = SPREAD_ROLLING, .batch_count = 5} : (struct spread){0};
+        start(sim, job);
+        assert_int_equal(scenario_starts(sim, names[i]), 5);
+    }
+    scenario_pause(sim->nodes[0], names[0]);
+    scenario_resume(sim->nodes[0], names[0]);
+    scenario_delete(sim->nodes[0], names[1]);
+    sim_run(sim, MINUTES(1));
+    assert_true(count(sim->nodes[4], ROWS) > 30);
+    sim_node_power_cut(sim->nodes[4]);
+    sim_run(sim, MINUTES(7));
+    sim_node_switch_on(sim->nodes[4]);
+    sim_run(sim, MINUTES(10));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct core *core = sim->nodes[i]->core;
+        assert_int_equal(core->self.table.jobs.count + core->self.table.records.count + core->jobs.count, 0);
+        assert_int_equal(count(sim->nodes[i], ROWS), 0);
+        assert_int_equal(core->ledger.anti_entropy.settled.count, 0);
+    }
+    scenario_end(sim);
+}
+
+static void a_hidden_job_cannot_have_a_trigger_or_last_long(void **state)
+{
+    (void)state;
+    char names[2][NAME_SIZE];
+    struct sim *sim = scenario_begin(3, 1, START);
+    struct sim_job job = job_of(sim, TRANSIENT_LIFE_MS_MAX + HOURS(1), names[0]);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_define(sim, &job)), SIM_PUT_REFUSED);
+    job = job_of(sim, HOURS(1), names[1]);
+    job.every_ms = MINUTES(1);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_define(sim, &job)), SIM_PUT_REFUSED);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(late_nodes_run_it_once),
+        cmocka_unit_test(nothing_remains_after_the_expiry),
+        cmocka_unit_test(a_hidden_job_cannot_have_a_trigger_or_last_long),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
