@@ -21,6 +21,7 @@ BUILD = os.path.join(ROOT, "build", "release")
 os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
+import ad_hoc  # noqa: E402
 import at_most_once  # noqa: E402
 import batches  # noqa: E402
 import failover  # noqa: E402
@@ -367,7 +368,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
-         "flash": flash.measure, "submit": batches.measure,
+         "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
