@@ -96,6 +96,39 @@ static const struct command_option RUN[] = {
     PRINT_RECORDS,
 };
 
+static const struct command_option EXEC[] = {
+    {"within", "DUR", .help = "also run on offline nodes that return within this time; at most 7d"},
+    {"time-limit", "DUR", .help = "stop the command after this long; at most 7d", .default_text = "1h",
+     .alias = "timeout"},
+    {"wait-limit", "DUR", .help = "give up on a node where the command has waited this long in the queue",
+     .default_text = "1h"},
+    {"namespace", "NAME", .help = "the namespace whose permissions and secrets apply",
+     .default_text = "main"},
+};
+
+// Returns the options of `add` that `exec` takes too.
+static const struct command_option *exec_option(size_t index)
+{
+    static const char NAMES[] =
+        "shell,script,user,directory,env,env-file,secret,secret-file,stdin,where,not-node,node,workers,when,"
+        "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
+        "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit";
+    static struct command_option options[48];
+    static size_t count;
+    const struct command_option *option;
+    const char *heading = NULL; // moves to the first option of its group that is taken
+    for (size_t i = count ? SIZE_MAX : 0; (option = job_keys_option(i)); i++) {
+        heading = option->heading ? option->heading : heading;
+        if (!name_is_listed(option->name, NAMES))
+            continue;
+        assert(count < COUNT_OF(options));
+        options[count] = *option;
+        options[count++].heading = heading;
+        heading = NULL;
+    }
+    return index < count ? &options[index] : NULL;
+}
+
 static const struct command_option SET[] = {
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
      .is_repeatable = true},
@@ -185,6 +218,14 @@ static const struct command COMMANDS[] = {
     COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
             .example = "run backup --wait", .takes_rest = true, COMMAND_OPTIONS(RUN),
             .details = "Arguments after `--` replace the job's own arguments for this run."),
+    COMMAND(
+        "exec", commands_exec, "[OPTION]... -- COMMAND ARG...", 0, 0,
+        "run a command once on all matching nodes", .example = "exec --where role=device -- cat /etc/version",
+        .takes_rest = true, COMMAND_OPTIONS(EXEC), .more_options = exec_option,
+        .details =
+            "Prints the output as it arrives, once for all nodes on which it is the same. Ctrl-C cancels the "
+            "command. Exits with 0 if it succeeded on every node, with 5 if it succeeded on the online nodes "
+            "but others are offline or output is missing, with 4 if no node matches, and otherwise with 1."),
     COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
             "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
             COMMAND_OPTIONS(EMIT),

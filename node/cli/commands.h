@@ -22,6 +22,7 @@ int commands_completion(const struct command_line *line);
 int commands_doctor(const struct command_line *line);
 int commands_drain(const struct command_line *line);
 int commands_edit(const struct command_line *line);
+int commands_exec(const struct command_line *line);
 int commands_emit(const struct command_line *line);
 int commands_expel(const struct command_line *line);
 int commands_export(const struct command_line *line);

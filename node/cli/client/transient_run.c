@@ -44,12 +44,25 @@ int transient_run_fit(struct session *session, struct definition *definition, st
     return demand_check(session, definition);
 }
 
-static struct record_id sign_request(struct session *session, const char *job, enum run_request_action action,
-                                     uint64_t within_ms)
+void transient_run_define(struct session *session, struct definition *definition, const char *prefix,
+                          struct transient_span span)
 {
-    struct run_request request = {.action = action, .incarnation = 1, .not_before_ms = clock_wall_ms()};
+    uint32_t random;
+    clock_entropy(&random, sizeof random);
+    transient_name(prefix, random,
+                   clock_wall_ms() + (int64_t)(span.within_ms + span.run_ms) + TRANSIENT_KEEP_MS,
+                   definition->name);
+    job_change_set_first(definition, 1, sign_stamp(&session->signer));
+    sign_definition(&session->signer, definition, session_add(session));
+}
+
+struct record_id transient_run_request(struct session *session, const char *job, struct run_request request,
+                                       uint64_t within_ms)
+{
     if (!name_split_job(job, request.namespace_name, request.name))
         assert(false);
+    request.incarnation = 1;
+    request.not_before_ms = clock_wall_ms();
     request.not_after_ms = request.not_before_ms + (int64_t)within_ms;
     request.stamp = sign_stamp(&session->signer);
     clock_entropy(request.random, sizeof request.random);
@@ -60,18 +73,14 @@ struct record_id transient_run_sign(struct session *session, struct definition *
                                     const char *prefix, struct transient_span span)
 {
     char job[NAME_JOB_SIZE];
-    uint32_t random;
-    clock_entropy(&random, sizeof random);
-    transient_name(prefix, random,
-                   clock_wall_ms() + (int64_t)(span.within_ms + span.run_ms) + TRANSIENT_KEEP_MS,
-                   definition->name);
+    transient_run_define(session, definition, prefix, span);
     name_join_job(definition->namespace_name, definition->name, job);
-    job_change_set_first(definition, 1, sign_stamp(&session->signer));
-    sign_definition(&session->signer, definition, session_add(session));
-    return sign_request(session, job, RUN_REQUEST_RUN, span.within_ms);
+    return transient_run_request(session, job, (struct run_request){.action = RUN_REQUEST_RUN},
+                                 span.within_ms);
 }
 
 void transient_run_cancel(struct session *session, const char *job)
 {
-    sign_request(session, job, RUN_REQUEST_CANCEL, TRANSIENT_SPAN_MS_MAX);
+    transient_run_request(session, job, (struct run_request){.action = RUN_REQUEST_CANCEL},
+                          TRANSIENT_SPAN_MS_MAX);
 }

@@ -6,6 +6,7 @@
 #define NODE_CLI_CLIENT_TRANSIENT_RUN_H
 
 #include "node/cli/client/session.h"
+#include "proto/record/change_records.h"
 #include "proto/record/transient_job.h"
 
 struct transient_span { // each at most TRANSIENT_SPAN_MS_MAX
@@ -24,6 +25,12 @@ int transient_run_fit(struct session *session, struct definition *definition,
 // Gives the definition a new name with this prefix, and signs it and a run request. Returns the request's id.
 struct record_id transient_run_sign(struct session *session, struct definition *definition,
                                     const char *prefix, struct transient_span span);
+// The two halves of transient_run_sign(), for a request that names nodes. `request` has its action and
+// targets set.
+void transient_run_define(struct session *session, struct definition *definition, const char *prefix,
+                          struct transient_span span);
+struct record_id transient_run_request(struct session *session, const char *job, struct run_request request,
+                                       uint64_t within_ms);
 // Signs a request that cancels the run of `job` ("namespace/name"), also on nodes that return later.
 void transient_run_cancel(struct session *session, const char *job);
 

@@ -1,0 +1,185 @@
+// the `exec` command. Signs a transient job that runs on every matching node, and a request to run it.
+#include <signal.h>
+
+#include "node/cli/client/transient_run.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/exec/exec_report.h"
+#include "node/cli/jobfile/add_options.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/print.h"
+#include "node/cli/validate/secret_warnings.h"
+#include "node/os/clock.h"
+
+enum {
+    WITHIN_MS_DEFAULT = 60 * 1000, // time for the request to reach the online nodes
+    LIMIT_MS_DEFAULT = 3600 * 1000,
+    // Progress is read at an interval that grows with the time waited and the number of nodes. The end of the
+    // run is reported at once.
+    PROGRESS_MS_MIN = 250,
+    PROGRESS_MS_MAX = 1000,
+    PROGRESS_NODE_MS = 4,
+    SLOW_MS = 10 * 1000, // after this, the nodes that have not finished are named
+};
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_signal(int number)
+{
+    (void)number;
+    is_interrupted = true;
+}
+
+static void handle_signals(void (*handler)(int))
+{
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+}
+
+static int read_definition(const struct command_line *line, struct arena *arena,
+                           struct definition *definition)
+{
+    const char *namespace_name = command_line_find(line, "namespace");
+    struct job_file_node *map = job_file_map(arena);
+    RETURN_IF_ERROR(add_options_read(line, NULL, arena, map));
+    RETURN_IF_ERROR(
+        transient_run_read(line, namespace_name ? namespace_name : "main", map, arena, definition));
+    if (definition->time_limit_ms > TRANSIENT_SPAN_MS_MAX)
+        return print_usage(
+            "--time-limit must be at most 7d; for a longer command, create a job with `katydid add`");
+    if (!definition->time_limit_ms)
+        definition->time_limit_ms = LIMIT_MS_DEFAULT;
+    if (!definition->wait_limit_ms)
+        definition->wait_limit_ms = LIMIT_MS_DEFAULT;
+    if (!definition->fanout.kind)
+        definition->spread = DEFINITION_SPREAD_ALL;
+    definition->on_lost = DEFINITION_ON_LOST_REPORT; // or `exec -- reboot` would run again after the boot
+    return COMMAND_DONE;
+}
+
+static int read_span(const struct command_line *line, const struct definition *definition,
+                     struct transient_span *span)
+{
+    const uint64_t attempt_ms =
+        definition->wait_limit_ms + definition->time_limit_ms + definition->retry_delay_ms;
+    const uint64_t run_ms = (definition->retry_times + 1) * attempt_ms +
+                            (definition->fanout.kind ? DEFINITION_WAIT_LIMIT_MS_MAX : 0);
+    *span = (struct transient_span){WITHIN_MS_DEFAULT, MIN_OF(run_ms, (uint64_t)TRANSIENT_SPAN_MS_MAX)};
+    RETURN_IF_ERROR(option_duration(line, "within", &span->within_ms));
+    if (!span->within_ms || span->within_ms > TRANSIENT_SPAN_MS_MAX)
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
+                           command_line_find(line, "within"));
+    return COMMAND_DONE;
+}
+
+// Signs the run request. It leaves out the offline nodes, unless they are awaited or the others are too many
+// to list.
+static int request_run(struct session *session, const struct exec_report *report, uint64_t within_ms)
+{
+    struct exec_nodes *nodes = report->nodes;
+    AUTO_FREE struct node_id *online = base_alloc(nodes->count, sizeof *online);
+    struct run_request request = {.action = RUN_REQUEST_RUN, .targets = online};
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++)
+        if (!nodes->items[i].is_offline)
+            online[count++] = nodes->items[i].id;
+    if (!count && !report->awaits_offline)
+        return print_failure("%s%s offline, so nothing was run; --within 7d runs the command on return",
+                             nodes->items[0].name,
+                             nodes->count > 1 ? " and all other matching nodes are" : " is");
+    if (!report->awaits_offline && count < nodes->count && count <= LIMIT_TARGET_COUNT_MAX)
+        request.target_count = count;
+    for (size_t i = 0; request.target_count && i < nodes->count; i++)
+        nodes->items[i].is_left_out = nodes->items[i].is_offline;
+    nodes->request = transient_run_request(session, nodes->job, request, within_ms);
+    return session_put(session);
+}
+
+// Cancels the command on the offline nodes that the request includes and that have not accepted it. A rollout
+// can only be cancelled as a whole.
+static int cancel_offline(struct session *session, const struct exec_nodes *nodes, bool is_rolling)
+{
+    AUTO_FREE struct node_id *offline = base_alloc(nodes->count, sizeof *offline);
+    size_t count = 0;
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        if (node->state == EXEC_OFFLINE && !node->is_left_out && !node->task.has_run)
+            offline[count++] = node->id;
+    for (size_t at = 0; at < count; at += LIMIT_TARGET_COUNT_MAX) {
+        const struct run_request request = {
+            .action = RUN_REQUEST_CANCEL,
+            .targets = offline + at,
+            .target_count = is_rolling ? 0 : MIN_OF(count - at, (size_t)LIMIT_TARGET_COUNT_MAX)};
+        transient_run_request(session, nodes->job, request, TRANSIENT_SPAN_MS_MAX);
+    }
+    return session_put(session);
+}
+
+static int cancel_all(struct session *session, struct exec_report *report)
+{
+    transient_run_cancel(session, report->nodes->job);
+    RETURN_IF_ERROR(session_put(session));
+    handle_signals(SIG_DFL);
+    is_interrupted = false;
+    report->awaits_offline = false;
+    print_notice("cancelling; press Ctrl-C again to stop waiting");
+    return COMMAND_DONE;
+}
+
+static void notice_slow(const struct exec_nodes *nodes)
+{
+    struct print_text names = {""};
+    for (size_t i = 0; i < nodes->count; i++)
+        if (nodes->items[i].state == EXEC_OPEN && !nodes->items[i].is_offline)
+            names = print_format("%s %s", names.text, nodes->items[i].name);
+    print_notice("waiting for%s ... (`katydid why %s` shows details)", names.text,
+                 name_short_job(nodes->job));
+}
+
+static int follow(struct session *session, struct exec_report *report)
+{
+    struct exec_nodes *nodes = report->nodes;
+    const uint64_t began_ms = clock_now_ms();
+    for (bool is_noticed = false; !nodes->has_ended;) {
+        const uint64_t waited_ms = clock_now_ms() - began_ms;
+        const uint64_t wait_ms = MIN_OF(PROGRESS_MS_MIN + waited_ms / 16, (uint64_t)PROGRESS_MS_MAX);
+        if (waited_ms >= SLOW_MS && !is_noticed)
+            notice_slow(nodes);
+        is_noticed = waited_ms >= SLOW_MS;
+        RETURN_IF_ERROR(exec_nodes_update(nodes, (uint32_t)(wait_ms + PROGRESS_NODE_MS * nodes->count)));
+        if (is_interrupted)
+            RETURN_IF_ERROR(cancel_all(session, report));
+        if (!nodes->is_collecting)
+            exec_report_progress(report);
+    }
+    return COMMAND_DONE;
+}
+
+int commands_exec(const struct command_line *line)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    CLEANUP(exec_nodes_deinit)
+    struct exec_nodes nodes = {.client = &session.client, .is_collecting = command_line_has(line, "json")};
+    struct exec_report report = {.nodes = &nodes, .awaits_offline = command_line_has(line, "within")};
+    struct definition definition;
+    struct transient_span span;
+    RETURN_IF_ERROR(read_definition(line, &arena, &definition));
+    RETURN_IF_ERROR(read_span(line, &definition, &span));
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(transient_run_fit(&session, &definition, &arena));
+    RETURN_IF_ERROR(exec_nodes_select(&nodes, &definition));
+    if (secret_warnings_check(&session, &secrets, &definition))
+        return print_failure("nothing was run");
+    transient_run_define(&session, &definition, TRANSIENT_EXEC, span);
+    name_join_job(definition.namespace_name, definition.name, nodes.job);
+    handle_signals(on_signal);
+    RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
+    if (follow(&session, &report) != COMMAND_DONE)
+        return print_failure("the command may still be running; see `katydid logs %s`",
+                             name_short_job(nodes.job));
+    const int status =
+        report.awaits_offline ? COMMAND_DONE : cancel_offline(&session, &nodes, definition.fanout.kind);
+    const int outcome = exec_report_finish(&report);
+    return status == COMMAND_DONE ? outcome : status;
+}

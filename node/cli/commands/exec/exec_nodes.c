@@ -1,0 +1,236 @@
+#include "node/cli/commands/exec/exec_nodes.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/print.h"
+#include "node/ledger/run_outcome.h"
+
+enum { FOLLOWER_COUNT_MAX = 24 }; // of the agent's 64 control connections
+
+static void close_follower(struct exec_nodes *nodes, struct exec_node *node)
+{
+    nodes->follower_count -= node->follower.directory != NULL;
+    client_close(&node->follower);
+}
+
+void exec_nodes_deinit(struct exec_nodes *nodes)
+{
+    for (size_t i = 0; i < nodes->count; i++) {
+        close_follower(nodes, &nodes->items[i]);
+        buffer_deinit(&nodes->items[i].output[0]);
+        buffer_deinit(&nodes->items[i].output[1]);
+    }
+    free(nodes->items);
+}
+
+size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++)
+        count += nodes->items[i].state == state;
+    return count;
+}
+
+// --- membership ---
+
+static void note_member(struct exec_node *node, const struct control_member *member)
+{
+    node->is_offline = member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT;
+    node->silent_ms = member->silent_ms;
+}
+
+static void read_members(struct exec_nodes *nodes)
+{
+    struct control_reply reply;
+    client_send(nodes->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(nodes->client, CONTROL_REPLY_MEMBER, &reply)) {
+        struct exec_node *node = FIND_BY(nodes->items, nodes->count, id, &reply.is.member.node);
+        if (node && !node->is_left_out)
+            note_member(node, &reply.is.member);
+    }
+}
+
+static int by_name(const void *left, const void *right)
+{
+    return strverscmp(((const struct exec_node *)left)->name, ((const struct exec_node *)right)->name);
+}
+
+int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definition)
+{
+    struct control_reply reply;
+    size_t worker_count = 0;
+    bool is_unsure = false;
+    client_send(nodes->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(nodes->client, CONTROL_REPLY_MEMBER, &reply)) {
+        const struct control_member *member = &reply.is.member;
+        if (member->self && member->is_worker && strcmp(definition->node, member->name) != 0)
+            return print_failure("this node is a worker and cannot see other nodes' output; use a peer from "
+                                 "`katydid members`");
+        if (member->state == CONTROL_LEFT ||
+            !definition_selects(definition, member->name, &member->labels, false))
+            continue;
+        if (member->is_worker && !definition_allows_workers(definition)) {
+            worker_count++;
+            continue;
+        }
+        struct exec_node *node = APPEND(nodes->items, nodes->count, nodes->capacity);
+        *node = (struct exec_node){.id = member->node};
+        snprintf(node->name, sizeof node->name, "%s", member->name);
+        note_member(node, member);
+        is_unsure |= member->state == CONTROL_UNCONFIRMED;
+    }
+    RETURN_IF_ERROR(client_end(nodes->client));
+    if (!nodes->count)
+        return print_status(
+            COMMAND_NOT_FOUND, "%s",
+            worker_count
+                ? "only workers match, so nothing was run; add --workers to run on them"
+                : "no node matches, so nothing was run; `katydid members` lists the nodes and their labels");
+    if (worker_count)
+        print_notice("leaving out %s; add --workers to run on workers too",
+                     print_count(worker_count, "worker").text);
+    if (is_unsure) { // an agent that has just started answers this once it has heard from its peers
+        client_execute(nodes->client, &(struct control_request){.kind = CONTROL_STATUS});
+        read_members(nodes);
+    }
+    qsort(nodes->items, nodes->count, sizeof *nodes->items, by_name);
+    return COMMAND_DONE;
+}
+
+// --- output ---
+
+// Adds the part of a chunk that is new, since every request starts at the beginning of the output.
+static void add_chunk(const struct exec_nodes *nodes, struct exec_node *node, const struct control_log *log)
+{
+    struct buffer *out = &node->output[nodes->is_collecting && log->stream == 2];
+    if (!log->stream || log->offset + log->data.size <= node->offset)
+        return;
+    if (log->offset > node->offset) {
+        if (!nodes->is_collecting)
+            buffer_add_format(out, "\n[%s of output omitted]\n", print_size(log->offset - node->offset).text);
+        node->is_incomplete = true;
+        node->offset = log->offset;
+    }
+    const size_t known = (size_t)(node->offset - log->offset);
+    buffer_add(out, log->data.data + known, log->data.size - known);
+    node->offset = log->offset + log->data.size;
+}
+
+static void request_output(const struct exec_nodes *nodes, const struct exec_node *node,
+                           struct client *client)
+{
+    const struct print_text run = print_hex(&node->task.run, RUN_ID_SIZE);
+    client_send(client, &(struct control_request){.kind = CONTROL_LOGS,
+                                                  .job = nodes->job,
+                                                  .run = run.text,
+                                                  .follow = client == &node->follower});
+}
+
+static bool has_input(const struct client *client)
+{
+    return client->input.size > client->decoded_size ||
+           poll(&(struct pollfd){.fd = client->socket, .events = POLLIN}, 1, 0) > 0;
+}
+
+// Reads the output that has arrived from a command in progress. The request ends at once while the command is
+// queued, and the next call repeats it.
+static void follow_output(struct exec_nodes *nodes, struct exec_node *node)
+{
+    struct control_reply reply;
+    if (!node->follower.directory) {
+        if (nodes->follower_count == FOLLOWER_COUNT_MAX)
+            return;
+        nodes->follower_count++;
+        if (!client_open_quietly(nodes->client->directory, &node->follower)) {
+            close_follower(nodes, node);
+            return;
+        }
+        request_output(nodes, node, &node->follower);
+    }
+    while (has_input(&node->follower) && client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
+        add_chunk(nodes, node, &reply.is.log);
+    if (node->follower.is_ended)
+        close_follower(nodes, node);
+}
+
+// Reads the rest of the output. Its size is unknown if the node went offline or lost the run.
+static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
+{
+    struct control_reply reply;
+    const bool has_size = node->task.ended_ms && run_status_of_reply(&node->task) != LEDGER_LOST;
+    close_follower(nodes, node);
+    if (!node->task.has_run || (has_size && node->offset >= node->task.output_bytes))
+        return;
+    request_output(nodes, node, nodes->client);
+    while (client_next(nodes->client, CONTROL_REPLY_LOG, &reply))
+        add_chunk(nodes, node, &reply.is.log);
+    node->is_incomplete |= node->offset < node->task.output_bytes;
+}
+
+// --- outcomes ---
+
+static void note_row(struct exec_nodes *nodes, const struct control_run *row)
+{
+    struct exec_node *node = FIND_BY(nodes->items, nodes->count, id, &row->target);
+    if (node_id_is_zero(&row->target)) {
+        nodes->has_ended = run_status_of_reply(row) != LEDGER_OPEN;
+        reason_copy(nodes->reason.packed, sizeof nodes->reason.packed, row->reason);
+    }
+    if (!node || node->state != EXEC_OPEN)
+        return;
+    if (!run_id_equal(&row->run, &node->task.run)) { // a new attempt
+        close_follower(nodes, node);
+        node->offset = 0;
+    }
+    node->task = *row;
+    reason_copy(node->reason.packed, sizeof node->reason.packed, row->reason);
+    node->task.reason = node->reason.packed;
+}
+
+static enum exec_state state_of(const struct exec_nodes *nodes, const struct exec_node *node)
+{
+    const enum ledger_status status = run_status_of_reply(&node->task);
+    if (status == LEDGER_OK)
+        return EXEC_OK;
+    if (status == LEDGER_CANCELLED)
+        return EXEC_CANCELLED;
+    if (run_task_has_failed(status))
+        return EXEC_FAILED;
+    if (node->is_offline || reason_code(node->reason.packed) == REASON_TASK_NODE_OFFLINE)
+        return nodes->has_ended ? EXEC_OFFLINE : EXEC_OPEN;
+    return nodes->has_ended || status != LEDGER_OPEN ? EXEC_NOT_RUN : EXEC_OPEN;
+}
+
+int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
+{
+    const struct print_text id = print_hex(&nodes->request, HASH_SIZE);
+    struct control_reply reply;
+    bool is_awaited = false;
+    client_send(nodes->client,
+                &(struct control_request){.kind = CONTROL_WAIT, .run = id.text, .limit = wait_ms});
+    while (client_next(nodes->client, CONTROL_REPLY_RUN, &reply))
+        note_row(nodes, &reply.is.run);
+    if (nodes->client->is_truncated) { // the network process is restarting
+        nodes->has_ended = false;
+        return COMMAND_DONE;
+    }
+    RETURN_IF_ERROR(client_end(nodes->client));
+    read_members(nodes);
+    for (size_t i = 0; i < nodes->count; i++)
+        is_awaited |= !nodes->items[i].is_offline && state_of(nodes, &nodes->items[i]) == EXEC_OPEN;
+    nodes->has_ended |= !is_awaited;
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct exec_node *node = &nodes->items[i];
+        if (node->state != EXEC_OPEN)
+            continue;
+        node->state = state_of(nodes, node);
+        if (node->state != EXEC_OPEN || (node->task.ended_ms && !nodes->is_collecting))
+            finish_output(nodes, node);
+        else if (node->task.has_run && !node->is_offline && !nodes->is_collecting)
+            follow_output(nodes, node);
+    }
+    return COMMAND_DONE;
+}

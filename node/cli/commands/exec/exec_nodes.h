@@ -1,0 +1,59 @@
+// exec_nodes.h - the nodes of one `katydid exec`: their state, and their output as it arrives.
+//
+// Functions that return int return a command_status and print errors to stderr.
+#ifndef NODE_CLI_COMMANDS_EXEC_EXEC_NODES_H
+#define NODE_CLI_COMMANDS_EXEC_EXEC_NODES_H
+
+#include "node/cli/client/client.h"
+#include "proto/reason/reason.h"
+#include "proto/record/definition.h"
+
+enum exec_state {
+    EXEC_OPEN, // the command waits or runs
+    EXEC_OK,
+    EXEC_FAILED,
+    EXEC_CANCELLED,
+    EXEC_NOT_RUN,
+    EXEC_OFFLINE,
+    EXEC_STATE_COUNT,
+};
+
+struct exec_node {
+    struct node_id id;
+    char name[NAME_SIZE];
+    enum exec_state state;
+    bool is_offline;
+    bool is_left_out;        // the run request does not name the node
+    uint64_t silent_ms;      // time since the node was last heard from
+    struct control_run task; // the latest row, or zeroed; its texts are not valid
+    struct reason reason;
+    struct client follower; // owned; open while it streams the output of `task`
+    uint64_t offset;        // how much of that output has arrived
+    // Owned. Output that is not printed yet: both streams in the first buffer, unless they are kept apart
+    struct buffer output[2];
+    uint64_t pending_ms; // monotonic time since which something has waited to be printed, or 0
+    bool is_incomplete;  // some output was dropped or could not be fetched
+    bool is_explained;   // the reason for the final state has been added to `output`
+    bool is_printed;     // the final state has been printed
+};
+
+struct exec_nodes {
+    struct client *client; // borrowed
+    char job[NAME_JOB_SIZE];
+    struct record_id request;
+    bool is_collecting;      // output is read only at the end, and its two streams are kept apart
+    struct exec_node *items; // owned, sorted by name
+    size_t count, capacity;
+    size_t follower_count;
+    bool has_ended;       // nothing more will happen on the online nodes
+    struct reason reason; // of the run as a whole
+};
+
+void exec_nodes_deinit(struct exec_nodes *nodes);
+// Lists the nodes that the definition selects. Fails if there are none.
+int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definition) WARN_UNUSED;
+// Waits until the run ends, but at most `wait_ms`, and then updates the state and output of each node.
+int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms) WARN_UNUSED;
+size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state);
+
+#endif

@@ -1,0 +1,148 @@
+# test_exec.py - `katydid exec`: folding, streaming, cancelling, offline nodes, rollouts, permissions and bad input.
+import pathlib
+import re
+import signal
+import subprocess
+
+import fleet
+import fleet_case
+
+
+class Exec(fleet_case.FleetCase):
+    def setUp(self):
+        super().setUp()
+        self.a = self.fleet.first_node("a")
+
+    def grow(self, *options):
+        self.b = self.fleet.join("b", self.a, "--label", "role=device")
+        self.c = self.fleet.join("c", self.a, "--label", "role=device", *options)
+        self.wait_alive(3)
+
+    def wait_alive(self, count):
+        for node in self.fleet.nodes.values():
+            if node.is_running():
+                fleet.wait_until(lambda: (members := node.status()["members"])["alive"] == count and not members["suspect"],
+                                 60, f"{node} sees {count} nodes")
+
+    def exec(self, *options, status=0):
+        return self.a.run("exec", *fleet.USER, *options, status=status)
+
+    def states(self, *options, status=0):
+        answer = self.a.ask("exec", *fleet.USER, *options, status=status)
+        return answer["name"], {row["node"]: row["state"] for row in answer["nodes"]}
+
+    def start(self, *options):
+        process = subprocess.Popen(self.a.command("exec", *fleet.USER, *options), env=self.fleet.environment,
+                                   stdout=subprocess.PIPE, text=True)
+        self.addCleanup(process.kill)
+        return process
+
+    def mark(self, name):
+        return f"echo $KATYDID_NODE >>{self.fleet.path(name)}"
+
+    def marks(self, name):
+        return "".join(sorted(pathlib.Path(self.fleet.path(name)).read_text().split()))
+
+    def lines(self, output):
+        """Returns the printed lines and the last state of each node, however a slow machine has grouped them."""
+        nodes = {}
+        for line in output.splitlines()[:-1]:
+            names, state, text = (re.split("  +", line, maxsplit=2) + [None])[:3]
+            for name in names.split():
+                nodes[name] = nodes.get(name, [None])[:-1] + ([text] if text else []) + [state]
+        return nodes
+
+    def test_output_and_outcomes(self):
+        self.grow()
+        self.a.add("hook", "--after", "*", "--outcome", "any", "--", "true")
+        command = ("--env", "V=1.4", "--shell", '[ $KATYDID_NODE != b ] || { echo none >&2; exit 3; }; printf $V')
+        folded = "a c  ok       1.4\nb    exit 3   none\n2 ok, 1 failed\n"
+        fleet.wait_until(lambda: self.exec(*command, status=1).stdout == folded, 60, "equal output is folded")
+        rows = self.a.ask("exec", *fleet.USER, "--where", "role=device", *command, status=1)["nodes"]
+        self.assertEqual([(row["node"], row["exit_code"], row["stdout"], row["stderr"]) for row in rows],
+                         [("b", 3, "", "none\n"), ("c", 0, "1.4", "")])
+        self.assertEqual(self.lines(self.exec("--shell", "seq 9000; sleep 1; echo $KATYDID_NODE").stdout),
+                         {name: [*map(str, range(1, 9001)), name, "ok"] for name in "abc"})
+        self.assertIn("omitted", self.exec("--node", "b", "--output-limit", "128K", "--", "seq", "99999", status=5).stdout)
+        self.assertIn("timeout", self.exec("--node", "c", "--timeout", "1s", "--", "sleep", "600", status=1).stdout)
+        self.assertIn("/no/program", self.exec("--", "/no/program", status=1).stdout)
+        self.assertNotIn("\x1b", self.exec("--", "printf", r"\033[2J").stdout)
+        self.exec("--retries", "1", "--retry-delay", "1s", "--shell", "[ $KATYDID_ATTEMPT = 2 ]")
+        for command in ("jobs", "export", "graph", "status", "doctor"):
+            self.assertNotIn("exec.", self.a.run(command, status=None).stdout, command)
+        self.assertEqual(self.a.runs("hook"), [])
+
+    def test_streams_and_cancels(self):
+        self.grow()
+        process, seen = self.start("--shell", "echo early; sleep 600"), ""
+        while len(self.lines(seen + "totals")) < 3:
+            self.assertIsNone(process.poll())
+            seen += process.stdout.readline()
+        self.a.kill_network_process()
+        process.send_signal(signal.SIGINT)
+        self.assertEqual(self.lines(seen + process.communicate()[0]), dict.fromkeys("abc", ["early", "cancelled"]))
+        self.assertEqual(process.returncode, 1)
+
+    def test_rolling(self):
+        self.grow()
+        lock = self.fleet.path("lock")
+        self.exec("--rolling", "1", "--shell", f"mkdir {lock} && sleep 0.2 && rmdir {lock}")
+        _, states = self.states("--rolling", "1", "--shell", "[ $KATYDID_NODE != b ]", status=1)
+        self.assertEqual(states, {"a": "ok", "b": "failed", "c": "not_run"})
+
+    def test_offline_node(self):
+        self.grow()
+        crashed = self.start("--node", "c", "--within", "1h", "--shell", f"{self.mark('crash')}; echo up; exec sleep 600")
+        self.assertIn("up", crashed.stdout.readline())
+        self.c.kill()
+        unnoticed = [self.start(*options, "--shell", self.mark("unnoticed")) for options in ((), ("--rolling", "1"))]
+        self.assertIn("outcome is unknown", crashed.communicate()[0])
+        for process in unnoticed:
+            self.assertRegex(process.communicate()[0], "2 ok, 1 (offline|failed|not run)")
+        self.wait_alive(2)
+        self.assertRegex(self.exec("--shell", self.mark("now"), status=5).stdout, r"c +offline .*--within")
+        self.exec("--rolling", "1", "--shell", self.mark("now"), status=5)
+        self.assertIn("c is offline", self.exec("--node", "c", "--", "true", status=1).stderr)
+        self.a.run("cancel", self.states("--within", "7d", "--shell", self.mark("cancelled"), status=5)[0])
+        self.exec("--within", "7d", "--rolling", "1", "--shell", self.mark("rolled"), status=5)
+        name, states = self.states("--within", "7d", "--node", "c", "--shell", "echo back", status=5)
+        self.assertEqual(states, {"c": "offline"})
+        self.c.start()
+        fleet.wait_until(lambda: "back" in self.a.run("logs", name, status=None).stdout, 60, "c has caught up")
+        fleet.wait_until(lambda: self.marks("rolled") == "abc", 90, "the rollout has reached c")
+        self.exec("--", "true")
+        self.assertEqual([self.marks(name) for name in ("crash", "unnoticed", "now", "cancelled")], ["c", "aabb", "aabb", "ab"])
+
+    def test_workers_secrets_and_drained_nodes(self):
+        self.grow("--worker")
+        self.assertIn("--workers", self.exec("--", "true").stderr)
+        self.assertEqual(self.lines(self.exec("--workers", "--", "echo", "x").stdout), dict.fromkeys("abc", ["x", "ok"]))
+        self.assertEqual(self.states("--node", "c", "--shell", "true")[1], {"c": "ok"})
+        self.a.run("secret", "set", "PIN", "--node", "a", stdin="open-sesame")
+        self.assertIn("11 ***", self.exec("--node", "a", "--secret", "PIN", "--shell", "echo ${#PIN} $PIN").stdout)
+        self.assertIn("cannot run on b", self.exec("--secret", "PIN", "--", "true", status=1).stderr)
+        self.b.run("drain")
+        self.assertEqual(self.states("--shell", "true", status=1)[1], {"a": "ok", "b": "not_run"})
+
+    def test_refusals(self):
+        for status, text, *options in ((4, "no node matches", "--where", "role=none"), (4, "no node matches", "--node", "x"),
+                                       (2, "at most 7d", "--within", "8d"), (2, "at most 7d", "--timeout", "none"),
+                                       (2, "namespace", "--namespace", "a/b"), (2, "--every", "--every", "1s")):
+            answer = self.exec(*options, "--", "true", status=status)
+            self.assertRegex(answer.stderr, rf"\A.*{text}.*\n\Z")
+        self.assertIn("no command", self.exec(status=2).stderr)
+        keys = {action: self.a.operator(action, "--action", action) for action in ("define", "trigger")}
+        for key in keys.values():
+            self.exec("--operator", key, "--shell", self.mark("once"), status=1)
+        self.assertEqual(self.a.runs(), [])
+        name, _ = self.states("--shell", self.mark("once"))
+        self.assertEqual(self.a.ask("run", name, "--wait", "--operator", keys["trigger"], status=1)["outcome"], "denied")
+        self.assertEqual(self.marks("once"), "a")
+        self.assertIn("reserved", self.a.run("add", f"x{name}", *fleet.USER, "--", "true", status=2).stderr)
+        self.assertIn("reserved", self.a.run("set", name, "--every", "1s", status=None).stderr)
+        for command in ("show", "why", "runs", "logs"):
+            self.a.run(command, name)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
