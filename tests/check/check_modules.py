@@ -32,7 +32,7 @@ ORDER = [
     *modules("node/io", "store json event_feed+control_server http ."),
     *modules("node/cli", "command+command_group+nearest output command_line_parser jobfile "
                          "import import/cron import/systemd import/kubernetes keys client/directory_location setup/service_manager client setup options "
-                         "validate notify doctor commands/jobs+commands/history+commands/fleet+commands/secrets+."),
+                         "validate notify doctor commands/exec+commands/jobs+commands/history+commands/fleet+commands/secrets+commands/batches+."),
     ["node/main"],
 ]
 RANKS = {part: rank for rank, parts in enumerate(ORDER) for part in parts}

@@ -3,10 +3,10 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/batch_view.h"
-#include "node/cli/client/transient_run.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/batches/task_input.h"
+#include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"

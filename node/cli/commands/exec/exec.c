@@ -1,9 +1,9 @@
 // the `exec` command. Signs a transient job that runs on every matching node, and a request to run it.
 #include <signal.h>
 
-#include "node/cli/client/transient_run.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec_report.h"
+#include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"

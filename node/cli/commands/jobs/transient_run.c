@@ -1,4 +1,4 @@
-#include "node/cli/client/transient_run.h"
+#include "node/cli/commands/jobs/transient_run.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 //
 // Functions that return int return a command_status and print errors to stderr. Signed records are added to
 // the session, and the caller submits them with session_put().
-#ifndef NODE_CLI_CLIENT_TRANSIENT_RUN_H
-#define NODE_CLI_CLIENT_TRANSIENT_RUN_H
+#ifndef NODE_CLI_COMMANDS_JOBS_TRANSIENT_RUN_H
+#define NODE_CLI_COMMANDS_JOBS_TRANSIENT_RUN_H
 
 #include "node/cli/client/session.h"
 #include "proto/record/change_records.h"
