@@ -20,7 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COMMAND_TEXT_SIZE = 200 };
+enum {
+    SHOWN_TEXT_SIZE = 200,
+    RESULT_DELAY_MS = 60000, // how long after the end of its chunk the result of a task is still expected
+};
 
 struct batch_results { // of one chunk
     int64_t started_ms, ended_ms;
@@ -38,7 +41,7 @@ struct chunk {
 struct progress { // of one batch
     struct control_batch row;
     struct run_outcome outcome;
-    char command[COMMAND_TEXT_SIZE];
+    char command[SHOWN_TEXT_SIZE];
     uint32_t timed_count, claimed_count;
     uint64_t held_ms;
     // The unfinished tasks with a stated length: their remaining time in total, and the longest one
@@ -134,10 +137,10 @@ static int64_t earlier_ms(int64_t a_ms, int64_t b_ms) // 0 stands for no time
     return a_ms && b_ms ? MIN_OF(a_ms, b_ms) : a_ms + b_ms;
 }
 
-static void describe_command(const struct definition *definition, char out[COMMAND_TEXT_SIZE])
+static void describe_command(const struct definition *definition, char out[SHOWN_TEXT_SIZE])
 {
     struct phrase phrase;
-    phrase_init(&phrase, out, COMMAND_TEXT_SIZE);
+    phrase_init(&phrase, out, SHOWN_TEXT_SIZE);
     phrase_add(&phrase, "%s", definition->shell ? definition->shell : "");
     for (size_t i = 0; i < definition->argument_count; i++)
         phrase_add(&phrase, "%s%s", i ? " " : "", definition->argv[i]);
@@ -200,6 +203,23 @@ static struct control_run unclaimed_row(struct api *api, const struct job *job,
     return row;
 }
 
+// Returns the row of a task, whose `item` is NULL if it has no record. No owner closes a claim once its chunk
+// has ended.
+static struct control_run task_row(struct api *api, const struct history_item *item,
+                                   const struct control_run *unclaimed, struct api_row_texts *texts)
+{
+    struct control_run row = item ? api_run_row(api, item, texts) : *unclaimed;
+    const bool is_running = row.started_ms && !row.ended_ms;
+    if (run_status_of_reply(&row) == LEDGER_OPEN && !is_running && unclaimed->status != LEDGER_OPEN &&
+        api->self->wall_ms - unclaimed->ended_ms > RESULT_DELAY_MS) {
+        texts->reason = reason_make(REASON_OUTCOME_UNKNOWN, row.node);
+        row.status = unclaimed->status == LEDGER_OK ? LEDGER_OK : LEDGER_LOST;
+        row.reason = unclaimed->status == LEDGER_OK ? "" : texts->reason.packed;
+        row.is_retrying = false;
+    }
+    return row;
+}
+
 static void add_result(struct batch_results *results, size_t index, const struct control_run *row)
 {
     results->statuses[index] = (uint8_t)run_status_of_reply(row);
@@ -224,7 +244,7 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
     bool is_final = unclaimed.status != LEDGER_OPEN;
     for (size_t i = 0; i < definition->batch.count; i++) {
         const struct task_list_item *task = &definition->batch.items[i];
-        const struct control_run row = items[i + 1] ? api_run_row(api, items[i + 1], &texts) : unclaimed;
+        const struct control_run row = task_row(api, items[i + 1], &unclaimed, &texts);
         const enum ledger_status status = run_status_of_reply(&row);
         add_result(&results, i, &row);
         // A node that was not heard may have a better outcome.

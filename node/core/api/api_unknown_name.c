@@ -7,11 +7,30 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "proto/base/typo_suggestion.h"
+#include "proto/record/spread_settings.h"
 #include "proto/record/transient_job.h"
+
+static bool is_batch(const struct jobs *jobs, const char *name)
+{
+    const size_t size = strlen(name);
+    for (size_t i = jobs_count_up_to(jobs, name);
+         i < jobs->count && strncmp(jobs->items[i]->name, name, size) == 0; i++)
+        if (jobs->items[i]->spec.fanout_kind == SPREAD_TASKS &&
+            strlen(jobs->items[i]->name) == size + TRANSIENT_SUFFIX_SIZE)
+            return true;
+    return false;
+}
 
 void api_no_such_job(struct api *api, uint64_t client, const char *name)
 {
     struct typo typo = {.typed = name_short_job(name)};
+    if (is_batch(api->jobs, name)) {
+        answer_last(api->answers, client, 4,
+                    "%s is a batch, not a job; use `batches`, `wait`, `logs --task N`, `retry --failed` or "
+                    "`cancel --batch`",
+                    typo.typed);
+        return;
+    }
     for (size_t i = 0; i < api->jobs->count; i++)
         if (api->jobs->items[i]->row && !transient_is_job(api->jobs->items[i]->name))
             typo_offer(&typo, name_short_job(api->jobs->items[i]->name));

@@ -38,6 +38,8 @@ class Batches(fleet_case.FleetCase):
         log = node.run("logs", "sim", "--task", "2")
         self.assertEqual((log.stdout, "'two words'" in log.stderr), ("sim 2\n", True))
         shown = node.ask("batches", "sim", "--failed")
+        self.assertIn("--failed", node.run("retry", "sim", status=fleet.NOT_FOUND).stderr)
+        self.assertIn("--failed", node.run("retry", shown["tasks"][0]["run"], status=fleet.FAILED).stderr)
         self.assertEqual(http.parts("/v1/batches", "batch_task", batch="sim", failed=True), shown.pop("tasks"))
         self.assertEqual(http.parts("/v1/batches", "batch"), [shown])
         self.assertEqual(node.ask("batches")["items"], [shown])

@@ -103,7 +103,8 @@ static void show_batch(const struct command_line *line, struct batch_view *view)
     document_print(document);
 }
 
-static void show_list(const struct command_line *line, const struct batch_view *view)
+static void show_list(const struct command_line *line, const struct control_reply *end,
+                      const struct batch_view *view)
 {
     static const char *const HEADINGS[] = {"BATCH", "?SUBMITTED", ">TASKS", "~COMMAND", "PROGRESS"};
     json_auto_t *items = json_array();
@@ -119,7 +120,8 @@ static void show_list(const struct command_line *line, const struct batch_view *
         grid_add_format(&grid, "%s%s", describe_counts(batch).text, describe_end(batch).text);
     }
     if (command_line_has(line, "json"))
-        document_print(json_pack("{s:O}", "items", items));
+        document_print(json_pack("{s:O, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
+                                 document_texts(end->unreachable, end->unreachable_count)));
     else if (view->batch_count)
         grid_print(&grid, stdout);
     else
@@ -142,7 +144,7 @@ int commands_batches(const struct command_line *line)
     if (batch[0])
         show_batch(line, &view);
     else
-        show_list(line, &view);
+        show_list(line, &client.end, &view);
     if (client.end.unreachable_count)
         client_notice_unreachable(&client.end);
     return COMMAND_DONE;

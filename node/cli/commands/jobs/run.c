@@ -383,6 +383,9 @@ int run_request_prepare(const struct command_line *line, const struct session *s
     const char *job = name_short_job(session->view.job);
     uint64_t within_ms;
     RETURN_IF_ERROR(read_within(line, &within_ms));
+    if (session->view.signed_.definition.batch.count) // a second run would repeat all tasks of the chunk
+        return print_failure("%s is part of a batch; repeat its tasks with `katydid retry BATCH --failed`",
+                             job);
     if (session->view.row->paused)
         return print_failure("%s is paused; run `katydid resume %s` first", job, job);
     *ret_request = new_request(RUN_REQUEST_RUN, &session->view, within_ms);

@@ -99,6 +99,47 @@ static void death_of_any_node_repeats_only_its_task(void **state)
     }
 }
 
+static void disturb(struct sim *sim)
+{
+    const size_t number = sim_random(sim, 4);
+    struct sim_node *owner = scenario_owner(sim, names[0]);
+    struct sim_node *node = owner && sim_random(sim, 2) ? owner : sim->nodes[number];
+    const uint64_t kind = sim_random(sim, 4), for_ms = sim_random(sim, SECONDS(25));
+    if (kind == 0) {
+        sim_node_kill_network(node);
+    } else if (kind == 1) {
+        sim_node_power_cut(node);
+        sim_run(sim, for_ms);
+        sim_node_switch_on(node);
+    } else if (kind == 2) {
+        sim_node_sleep(node);
+        sim_run(sim, for_ms);
+        sim_node_wake(node);
+    } else {
+        scenario_partition(sim, 1U << number, 15U & ~(1U << number));
+        sim_run(sim, for_ms);
+        sim_net_heal_all(sim);
+    }
+}
+
+static void every_task_ends_under_random_faults(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct sim *sim = scenario_begin(seed, 4, BEGIN);
+        submit(sim, (struct sim_job){.work = {"for=2000", "spread=9000"}}, CHUNK_COUNT);
+        for (int i = 0; i < 4; i++) {
+            sim_run(sim, SECONDS(2) + sim_random(sim, SECONDS(12)));
+            disturb(sim);
+        }
+        sim_run(sim, MINUTES(2));
+        const struct control_batch batch = progress(sim);
+        assert_int_equal(batch.ok_count + batch.failed_count, TASK_COUNT);
+        assert_in_range(batch.failed_count, 0, 2); // lost with two nodes
+        scenario_end(sim);
+    }
+}
+
 static void batch_continues_after_a_day_without_power(void **state)
 {
     (void)state;
@@ -173,6 +214,7 @@ int main(void)
         cmocka_unit_test(quiet_fleet_works_in_order_and_ends_as_predicted),
         cmocka_unit_test(busy_node_gets_no_task),
         cmocka_unit_test(death_of_any_node_repeats_only_its_task),
+        cmocka_unit_test(every_task_ends_under_random_faults),
         cmocka_unit_test(batch_continues_after_a_day_without_power),
         cmocka_unit_test(cancel_holds_after_a_failover),
         cmocka_unit_test(peer_feeds_workers_and_waits_for_their_return),
