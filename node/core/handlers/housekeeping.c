@@ -32,11 +32,13 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "proto/record/transient_job.h"
 
 enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
+    DORMANT_ROUND_COUNT = 17,     // a dormant job is visited in one of this many rounds
     STEP_JOB_COUNT = 1024,        // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000, // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
@@ -94,8 +96,20 @@ static bool is_job_busy(const struct core *core, const struct job *job)
            (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
 }
 
+// Returns true if this round may pass over the job. A fleet can hold thousands of finished `exec` jobs.
+static bool is_dormant(const struct core *core, const struct job *job)
+{
+    return job->spec.is_per_node && !job->pending.count && !job->run_count && !job->spec.is_paused &&
+           (core->self.now_ms / INTERVAL_MS + job->index) % DORMANT_ROUND_COUNT &&
+           transient_is_job(job->name);
+}
+
 static void maintain_job(struct core *core, struct job *job)
 {
+    if (is_dormant(core, job)) {
+        core->round.due_count += job->attempts.count;
+        return;
+    }
     late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
