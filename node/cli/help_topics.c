@@ -71,7 +71,7 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
     {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, manual, "
                               "retry (by `katydid retry`), "
-                              "event, after, boot, member, file or alert"},
+                              "event, after, boot, member, file, stream or alert"},
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; manual for a manual run"},
     {"KATYDID_OUTPUT",
@@ -86,8 +86,10 @@ static const struct command_option VARIABLES[] = {
      .help = "with --at-most-once: the fencing token, a number that is higher for a later run or attempt"},
     {"KATYDID_EVENT", .help = "the event, as NAMESPACE/NAME"},
     {"KATYDID_EVENT_FROM", .help = "the operator or node that emitted the event"},
-    {"KATYDID_EVENT_DATA", .help = "the data of the event or of `run --data`; not set with --stdin event or "
-                                   "if the data contains a zero byte"},
+    {"KATYDID_EVENT_DATA",
+     .help =
+         "the data of the event or of `run --data`, or the line of a stream; not set with --stdin event or "
+         "if the data contains a zero byte"},
     {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
     {"KATYDID_FILE_CHANGE", .help = "create, change, remove, move or write, one line per file"},
     {"KATYDID_FILE_MORE", .help = "the number of changed files that are left for the next runs"},

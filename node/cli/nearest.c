@@ -62,7 +62,6 @@ static const struct {
     {"command", "shell"},
     {"cmd", "run"},
     {"cmd", "shell"},
-    {"script", "shell"},
     {"environment", "env"},
     {"label", "where"},
     {"labels", "where"},

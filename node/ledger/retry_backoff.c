@@ -27,6 +27,8 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
 {
     if (definition->retry_since && ended_ms < stamp_wall_ms(definition->retry_since))
         return false;
+    if (definition_is_service(definition)) // its next start is a new run
+        return false;
     if (status == LEDGER_LOST)
         return definition->on_lost == DEFINITION_ON_LOST_RERUN &&
                definition->guarantee != DEFINITION_AT_MOST_ONCE && attempt < retry_attempts_max(definition);

@@ -17,6 +17,7 @@
 // restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has
 // accepts_starts = false, and runner rule 0 denies every START until a RESUME that was sent after the
 // suspension.
+// A stream trigger uses the frames of a file trigger, with each line as a batch.
 #ifndef PROTO_LOCAL_RUNNER_FRAME_H
 #define PROTO_LOCAL_RUNNER_FRAME_H
 

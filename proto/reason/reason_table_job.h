@@ -235,6 +235,7 @@
     ROW(RAN_LATER_VERSION, OTHER, "ran version {version:number} of the job, saved after the run was due") \
     ROW(BY_BOOT, OTHER, "boot") \
     ROW(BY_FILL_IN, OTHER, "fill-in run, because the clock went back") \
+    ROW(BY_STREAM, OTHER, "a line of the stream") \
     ROW(BY_FILE, OTHER, "a file change") \
     ROW(BY_EVENT, OTHER, "event {event} from {source}") \
     ROW(BY_EXPIRED_EVENT, OTHER, "an event that has expired") \

@@ -68,6 +68,7 @@
         "retry requested by {user}[; variables: {variables}][; arguments: {arguments}]") \
     ROW(LOG_NO_ARGUMENTS, OTHER, "no arguments") \
     ROW(LOG_FILE_CHANGED, OTHER, "file changed: {path}") \
+    ROW(LOG_STREAM_RECOVERED, OTHER, "the stream has no problem any more") \
     ROW(LOG_WATCH_RECOVERED, OTHER, "the watched path is accessible again") \
     ROW(LOG_EVENTS_RESUMED, OTHER, "events are no longer held back by the hourly rate limit") \
     ROW(LOG_UPSTREAM_NOT_OK, OTHER, \

@@ -253,6 +253,20 @@
     ROW(WATCH_NEVER_READY, OTHER, \
         "waiting for {path}: open for writing or changing for over {wait:duration}|; see --file-on write") \
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \
+    ROW(STREAM_EXITS, OTHER, "the stream command keeps ending ({cause:reason})[: {stderr}]") \
+    ROW(STREAM_NOT_STARTED, OTHER, "cannot start the stream command: {cause:reason}") \
+    ROW(STREAM_TOO_MANY, OTHER, "this node already has {count:number} stream commands") \
+    ROW(STREAM_FULL, OTHER, \
+        "the stream command is blocked, because it prints lines faster than the job runs|; filter its output, " \
+        "or raise --concurrency") \
+    ROW(STREAM_RATE, OTHER, \
+        "lines of the stream are waiting for the limit of {rate:number} runs an hour|; filter them, or raise --rate") \
+    ROW(STREAM_LINES_TOO_LONG, OTHER, \
+        "lines of the stream were dropped for exceeding {limit:number} bytes[: {count:number}]|; make the stream " \
+        "command shorten them") \
+    ROW(STREAM_LINES_LOST, OTHER, \
+        "lines were lost when the stream or its agent was stopped: about {count:number}") \
+    ROW(STREAM_LINE_UNKNOWN, OTHER, "the line for this run was lost when the stream or its agent was stopped") \
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
@@ -263,6 +277,13 @@
     ROW(TIME_LIMIT_KILLED, OTHER, "time limit; killed after the grace period") \
     ROW(STOPPED_KEY_REVOKED, OTHER, "stopped because the key of {operator} was revoked") \
     ROW(STOPPED_KEY_EXPIRED, OTHER, "stopped because the key of {operator} expired") \
+    ROW(SERVICE_EDITED, OTHER, "stopped because the job was edited") \
+    ROW(SERVICE_PAUSED, OTHER, "stopped because the job was paused") \
+    ROW(SERVICE_REMOVED, OTHER, "stopped because the job was removed") \
+    ROW(SERVICE_MOVED, OTHER, "stopped because the node was drained or may no longer run the job") \
+    ROW(SERVICE_SUPERSEDED, OTHER, "stopped because a newer run has taken its place") \
+    ROW(SERVICE_CRASH_LOOP, OTHER, \
+        "crash loop: the command keeps ending within {stable:duration} of its start|; see `katydid logs {job:job}`") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
     ROW(AGENT_DIED, OTHER, "the agent died during the run") \
     ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \

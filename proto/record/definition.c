@@ -6,6 +6,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
 #include "proto/record/features.h"
+#include "proto/record/shebang.h"
 #include "proto/record/step_values.h"
 #include "proto/record/transient_job.h"
 
@@ -84,6 +85,9 @@ static void definition_check_kind(struct codec *codec, const struct definition_t
     case DEFINITION_ALERT:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_OF_ALL);
         break;
+    case DEFINITION_STREAM:
+        codec_check(codec, trigger->command);
+        break;
     case DEFINITION_FILE:
         codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_FILE_ALL);
         codec_check(codec, trigger->path && trigger->path[0] == '/');
@@ -101,11 +105,12 @@ static void definition_check_trigger(struct codec *codec, void *out)
         for (size_t k = 0; k < i; k++)
             codec_check(codec, strcmp(trigger->jobs[i], trigger->jobs[k]) != 0);
     }
+    codec_check(codec, !trigger->restarts || (trigger->kind == DEFINITION_EVERY && trigger->from_end));
     definition_check_kind(codec, trigger);
 }
 
 static const struct codec_field TRIGGER_FIELDS[] = {
-    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_ALERT),
+    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_STREAM),
     CODEC_TEXT_OR_NULL(2, struct definition_trigger, expression, LIMIT_TEXT_SIZE_MAX),
     CODEC_SPAN(3, struct definition_trigger, period_ms),
     CODEC_INSTANT(4, struct definition_trigger, anchor_ms),
@@ -114,6 +119,8 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_SPAN(6, struct definition_trigger, expires_ms),
     CODEC_TEXT_OR_NULL(7, struct definition_trigger, name, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(8, struct definition_trigger, from_end),
+    CODEC_ANY(640, struct definition_trigger, restarts),
+    CODEC_TEXT_OR_NULL(641, struct definition_trigger, command, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(9, struct definition_trigger, from, 0, DEFINITION_FROM_ANY),
     CODEC_LABELS(10, struct definition_trigger, where),
     CODEC_NAME_OR_EMPTY(11, struct definition_trigger, node),
@@ -228,6 +235,17 @@ static bool definition_is_rule_zone(const char *zone)
     return rule && *rule;
 }
 
+static void definition_check_command(struct codec *codec, const struct definition *definition)
+{
+    struct shebang shebang;
+    if (definition->script)
+        codec_check(codec, !definition->shell && !shebang_parse(definition->script, &shebang));
+    else if (definition->shell)
+        codec_check(codec, !definition->argument_count);
+    else
+        codec_check(codec, definition->argument_count && *definition->argv[0]);
+}
+
 static void definition_check(struct codec *codec, void *out)
 {
     struct definition *definition = out;
@@ -240,8 +258,14 @@ static void definition_check(struct codec *codec, void *out)
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
     for (size_t i = 0; i < definition->not_node_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->not_nodes[i])));
-    codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
-    codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
+    definition_check_command(codec, definition);
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        codec_check(codec,
+                    !trigger->restarts || (definition->trigger_count == 1 && !definition->fanout.kind));
+        codec_check(codec,
+                    trigger->kind != DEFINITION_STREAM || trigger == definition_find_stream(definition));
+    }
     codec_check(codec, !definition->event_input || !definition->standard_input);
     codec_check(codec, !definition->webhook.gateways || definition->webhook.port >= LIMIT_WEBHOOK_PORT_MIN);
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
@@ -296,6 +320,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(30, struct definition, argv, argument_count, LIMIT_ARGUMENT_COUNT_MAX,
                 LIMIT_DEFINITION_SIZE_MAX),
     CODEC_TEXT_OR_NULL(31, struct definition, shell, LIMIT_DEFINITION_SIZE_MAX),
+    CODEC_TEXT_OR_NULL(640, struct definition, script, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_PARTS(34, struct definition, environment, environment_count, LIMIT_ENVIRONMENT_COUNT_MAX,
                 struct definition_pair, &VARIABLE),
     CODEC_PARTS(221, struct definition, inputs, input_count, LIMIT_INPUT_COUNT_MAX, struct definition_input,
@@ -368,6 +393,27 @@ const char *definition_find_unmet_need(const struct definition *definition)
     return features_find_missing(&features, definition);
 }
 
+bool definition_is_service(const struct definition *definition)
+{
+    return definition->trigger_count && definition->triggers[0].restarts;
+}
+
+const struct definition_trigger *definition_find_stream(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_STREAM)
+            return &definition->triggers[i];
+    return NULL;
+}
+
+int64_t definition_time_limit_ms(const struct definition *definition)
+{
+    if (definition->time_limit_ms)
+        return (int64_t)definition->time_limit_ms;
+    return definition_is_service(definition) ? DEFINITION_TIME_LIMIT_MS_NONE
+                                             : DEFINITION_TIME_LIMIT_MS_DEFAULT;
+}
+
 uint32_t definition_parallel_count(const struct definition *definition)
 {
     if (definition->max_parallel)
@@ -390,6 +436,8 @@ uint32_t definition_rate(const struct definition *definition, const struct defin
 {
     if (definition->rate)
         return definition->rate;
+    if (trigger->kind == DEFINITION_STREAM)
+        return DEFINITION_STREAM_RATE_DEFAULT;
     if (!trigger->throttle_ms)
         return DEFINITION_RATE_DEFAULT;
     return (uint32_t)(3600 * UINT64_C(1000) / MAX_OF(trigger->throttle_ms, UINT64_C(1000))) + 1;

@@ -23,6 +23,7 @@ enum definition_trigger_kind {
     DEFINITION_MEMBER,
     DEFINITION_FILE,
     DEFINITION_ALERT,
+    DEFINITION_STREAM,
 };
 enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
 enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
@@ -76,6 +77,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_CATCH_UP_ALL_MS_DEFAULT DEFINITION_KEEP_MS_DEFAULT
 #define DEFINITION_CATCH_UP_COUNT_MAX      256 // number of missed due times that `catch_up: all` runs
 #define DEFINITION_RATE_DEFAULT            60
+#define DEFINITION_STREAM_RATE_DEFAULT     3600
 #define DEFINITION_PRIORITY_DEFAULT        50
 // Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
 // start a run that has waited a day.
@@ -88,6 +90,8 @@ struct definition_trigger {
     int64_t anchor_ms;
     // For `every` triggers: measure the interval from the end of the previous run instead of from anchor_ms
     bool from_end;
+    bool restarts;              // with `from_end`: the job is a service, and this is its only trigger
+    const char *command;        // for stream triggers: the shell command whose lines start runs
     const int64_t *instants_ms; // for `at` triggers: the times at which to run, strictly ascending
     size_t instant_count;
     uint64_t expires_ms;
@@ -217,7 +221,9 @@ struct definition {
     size_t blackout_count;
     struct definition_webhook webhook;
 
-    const char *const *argv; // exactly one of `argv` and `shell` is set
+    const char *script; // text with a valid #! line (shebang.h), or NULL
+    // The script's arguments. Without a script, exactly one of `argv` and `shell` is set.
+    const char *const *argv;
     size_t argument_count;
     const char *shell; // shell command, or NULL if `argv` is used
     // Environment variables. Keys are distinct, contain no '=' and do not start with KATYDID_.
@@ -267,6 +273,12 @@ uint32_t definition_priority(const struct definition *definition); // 0 to 100, 
 // Returns a feature that the definition lists in `needs` and that this version of katydid lacks, or NULL.
 // See features.h.
 const char *definition_find_unmet_need(const struct definition *definition);
+// Returns true if the job has `restart: always` (node/core/job/services.h).
+bool definition_is_service(const struct definition *definition);
+// Returns the job's stream trigger, of which it has at most one, or NULL.
+const struct definition_trigger *definition_find_stream(const struct definition *definition);
+// Returns the time limit of one attempt, with the default applied.
+int64_t definition_time_limit_ms(const struct definition *definition);
 // Returns the maximum number of concurrent runs of the job on one node.
 uint32_t definition_parallel_count(const struct definition *definition);
 // Returns the catch-up window: how late a due time may still run, or 0 if the job never catches up.

@@ -54,7 +54,10 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         break;
     case DEFINITION_EVERY:
         duration_print(trigger->period_ms, duration);
-        phrase_add(&phrase, "every %s%s", duration, trigger->from_end ? " from the end" : "");
+        if (trigger->restarts)
+            phrase_add(&phrase, "restart always");
+        else
+            phrase_add(&phrase, "every %s%s", duration, trigger->from_end ? " from the end" : "");
         break;
     case DEFINITION_AT:
         instant_print(trigger->instant_count ? trigger->instants_ms[0] : 0, instant);
@@ -75,6 +78,9 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         break;
     case DEFINITION_FILE:
         add_file(&phrase, trigger);
+        break;
+    case DEFINITION_STREAM:
+        phrase_add(&phrase, "stream");
         break;
     case DEFINITION_ALERT:
         phrase_add(&phrase, "alert");

@@ -111,7 +111,9 @@ static void explain_calendar(const struct definition *definition, size_t index, 
     const struct definition_trigger *trigger = &definition->triggers[index];
     struct trigger_error error;
     struct due *due;
-    if (trigger->kind == DEFINITION_EVERY && trigger->from_end) {
+    if (trigger->restarts) {
+        phrase_add(phrase, "now, and again whenever it ends");
+    } else if (trigger->kind == DEFINITION_EVERY && trigger->from_end) {
         phrase_add_duration(phrase, trigger->period_ms);
         phrase_add(phrase, " after the end of the previous run");
     } else if (due_open(definition, index, zone, &due, &error) == 0) {
@@ -150,6 +152,9 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         return;
     case DEFINITION_ALERT:
         explain_alert(trigger, &phrase);
+        return;
+    case DEFINITION_STREAM:
+        phrase_add(&phrase, "for each line that its stream command prints");
         return;
     case DEFINITION_FILE:
         explain_file(trigger, &phrase);

@@ -9,6 +9,7 @@
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/job_keys.h"
+#include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -145,6 +146,16 @@ static int check_main_option(const struct command_line *line, const struct job_f
     return needed.text[0] ? print_usage("--%s requires %s", option, needed.text) : COMMAND_DONE;
 }
 
+static int add_script(const char *path, struct arena *arena, struct job_file_node *map)
+{
+    const char *script = NULL;
+    const char *error = job_script_load(strcmp(path, "-") == 0 ? "/dev/stdin" : path, arena, &script);
+    if (error)
+        return print_usage("--script %s: %s", path, error);
+    job_file_set(arena, map, "script", job_file_scalar(arena, script));
+    return COMMAND_DONE;
+}
+
 static int add_key(const struct command_line *line, const struct job_key *key, struct arena *arena,
                    struct job_file_node *map)
 {
@@ -152,6 +163,8 @@ static int add_key(const struct command_line *line, const struct job_key *key, s
     if (!is_secret && key->option.argument && strchr(key->option.argument, '='))
         return add_options_pairs(line, key->option.name, arena, map);
     struct job_file_node *node = value_of(line, key, arena);
+    if (node && key->read == job_script_read)
+        return add_script(node->text, arena, map);
     if (node && is_secret) // as a map, so that `set` merges it with the job's other secrets
         node = job_input_expand_secrets(node, key->field->max, arena);
     if (node && key->subkey && !(key->flags & JOB_KEY_REPLACES))
@@ -174,16 +187,19 @@ static int add_command(const struct command_line *line, bool is_needed, struct a
                        struct job_file_node *map)
 {
     bool has_shell = command_line_has(line, "shell");
+    const bool has_script = job_file_find(map, "script") != NULL;
+    if (has_shell && has_script)
+        return print_usage("use either --shell or --script, not both");
     if (has_shell && line->has_rest)
         return print_usage("use either --shell or a command after `--`, not both");
-    if (!has_shell && !line->rest_count && (is_needed || line->has_rest))
+    if (!has_shell && !has_script && !line->rest_count && (is_needed || line->has_rest))
         return print_usage("no command: give it after `--`, or give a shell command with --shell \"...\"");
     if (!line->rest_count)
         return COMMAND_DONE;
     struct job_file_node *run = job_file_list(arena);
     for (size_t i = 0; i < line->rest_count; i++)
         job_file_append(arena, run, job_file_scalar(arena, line->rest[i]));
-    job_file_set(arena, map, "run", run);
+    job_file_set(arena, map, has_script ? "args" : "run", run);
     return COMMAND_DONE;
 }
 

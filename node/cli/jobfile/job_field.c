@@ -348,7 +348,7 @@ static void print_list(struct buffer *out, const struct job_field *field, const 
     const struct definition_trigger *trigger = record;
     if (field->kind == JOB_FIELD_PATTERNS)
         yaml_writer_values(out, trigger->jobs, trigger->job_count);
-    else if (field->kind == JOB_FIELD_ARGUMENTS)
+    else if (field->kind == JOB_FIELD_ARGUMENTS && !definition->script)
         yaml_writer_values(out, definition->argv, definition->argument_count);
     else if (field->kind == JOB_FIELD_NODES)
         yaml_writer_values(out, definition->not_nodes, definition->not_node_count);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/jobfile/job_input_syntax.h"
+#include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
 #include "node/cli/jobfile/yaml_writer.h"
@@ -35,6 +36,22 @@ static bool check_output_pattern(struct job_reading *reading, const struct job_f
 static void print_shell(struct buffer *out, const void *record)
 {
     yaml_writer_lines(out, ((const struct definition *)record)->shell);
+}
+
+static bool read_restart(struct job_reading *reading, const struct job_file_node *node)
+{
+    reading->trigger->restarts = reading->trigger->from_end = true;
+    reading->trigger->period_ms = LIMIT_PERIOD_MS_MIN;
+    if (!node->text || strcmp(node->text, "always") != 0)
+        return job_reading_fail(reading, node, "expected always; to repeat only failed runs, use `retry`");
+    return !reading->definition->trigger_count || // `restart` is the last trigger in the table
+           job_reading_fail(reading, node, "a job that is always running cannot have another trigger");
+}
+
+static void print_restart(struct buffer *out, const void *record)
+{
+    if (((const struct definition_trigger *)record)->restarts)
+        buffer_add_text(out, "always");
 }
 
 static bool read_stdin(struct job_reading *reading, const struct job_file_node *node)
@@ -222,6 +239,15 @@ const struct job_key job_keys[] = {
      NO_OPTION("how long a node must be offline, or a job blocked, before an alert", .default_text = "10m"),
      JOB_KEY_STORES_DEFAULT},
 
+    {"stream", NULL, TRIGGER(TEXT, command, LIMIT_TEXT_SIZE_MAX),
+     OPTION("stream", "COMMAND", "keep this /bin/sh command line running, and run the job for each line that it "
+            "prints, with the line in KATYDID_EVENT_DATA", .heading = "Streams and services"),
+     .trigger = DEFINITION_STREAM},
+    {"restart", NULL, TYPE(TEXT, 0),
+     OPTION("restart", "always", "keep the job running: start it now and whenever it ends, with backoff and "
+            "without a default time limit"),
+     .trigger = DEFINITION_EVERY, .read = read_restart, .print = print_restart},
+
     {"zone", NULL, JOB(TEXT, zone, ZONE_FILE_NAME_SIZE - 1),
      OPTION("zone", "ZONE", "time zone of the schedule, like Europe/Berlin; local means the zone of "
             "each node",
@@ -278,6 +304,13 @@ const struct job_key job_keys[] = {
      NO_OPTION("the program and its arguments, run without a shell; on the command line, the words "
             "after `--`"),
      JOB_KEY_PER_JOB},
+    {"script", NULL, JOB(TEXT, script, JOB_SCRIPT_SIZE_MAX),
+     OPTION("script", "FILE", "store this script in the job and run it by its #! line; a job file takes a path "
+            "relative to itself, or the script's text"),
+     JOB_KEY_PER_JOB, .read = job_script_read, .print = job_script_print},
+    {"args", NULL, TYPE(ARGUMENTS, LIMIT_ARGUMENT_COUNT_MAX),
+     NO_OPTION("the arguments of the script; on the command line, the words after `--`"),
+     JOB_KEY_PER_JOB, .read = job_script_read_arguments, .print = job_script_print_arguments},
     {"user", NULL, PLAIN(user),
      OPTION("user", "NAME", "the user to run the command as",
             .default_text = "your own user; root must specify one")},
@@ -378,8 +411,8 @@ const struct job_key job_keys[] = {
      OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
             .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
     {"rate", NULL, PLAIN(rate),
-     OPTION("rate", "N", "start at most N runs an hour for each event or member trigger and for each upstream job; "
-            "further runs wait", .default_text = "60, or what --throttle or the upstream schedule needs")},
+     OPTION("rate", "N", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
+            "further runs wait", .default_text = "60; 3600 for a stream; or what --throttle or the upstream schedule needs")},
     {"group", "name", JOB(NAME, group.name, 0),
      OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT},

@@ -241,19 +241,26 @@ static size_t size_bound(const struct job_file_node *node)
 static const char *find_conflict(const struct definition *definition)
 {
     bool is_anywhere = definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0];
-    if (!definition->argument_count && !definition->shell)
-        return "no command: set run or shell";
+    if (!definition->argument_count && !definition->shell && !definition->script)
+        return "no command: set run, shell or script";
     if (definition->argument_count && definition->shell)
         return "run and shell cannot be used together";
     if (job_spread_find_conflict(definition))
         return job_spread_find_conflict(definition);
     if (strcmp(definition->zone, "local") == 0 && is_anywhere)
         return "`zone: local` needs `spread: all` or `node`, to determine which node's zone applies";
-    if (definition->rate && !due_count_kind(definition, DEFINITION_EVENT) &&
+    const bool has_stream = definition_find_stream(definition) != NULL;
+    if (has_stream && is_anywhere)
+        return "a stream needs `spread: all` or `node`, to determine where its command runs";
+    if ((has_stream || definition_is_service(definition)) && definition->fanout.kind)
+        return "a job with `stream` or `restart` cannot be sharded, multi-node or rolling; use `spread: all`";
+    if (definition_is_service(definition) && definition->retry_times)
+        return "`restart: always` repeats a failed command by itself; remove `retry`";
+    if (definition->rate && !has_stream && !due_count_kind(definition, DEFINITION_EVENT) &&
         !due_count_kind(definition, DEFINITION_AFTER) && !due_count_kind(definition, DEFINITION_MEMBER))
-        return "setting `rate` requires an event, after or member trigger";
-    if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
-        return "`stdin: event` requires an event trigger";
+        return "setting `rate` requires an event, stream, after or member trigger";
+    if (definition->event_input && !has_stream && !due_count_kind(definition, DEFINITION_EVENT))
+        return "`stdin: event` requires an event trigger or a stream";
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
         is_anywhere)
         return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";

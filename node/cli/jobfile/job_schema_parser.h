@@ -37,6 +37,7 @@ struct job_schema_context {
     const struct job_file_node *defaults; // the `defaults:` map, or NULL
     const char *zone;                     // default time zone, or NULL for UTC
     const char *user;                     // default user, or NULL if the job must name one
+    const char *file;                     // path of the job file, or NULL if the job may not name local files
     const char *user_hint;                // error message for a missing user
     int64_t now_ms;                       // current time; by default, `every` intervals are counted from it
     struct job_schema_errors *errors;     // collects all errors; if NULL, reading stops at the first

@@ -1,5 +1,7 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 
+#include <string.h>
+
 #include "node/calendar/due_times.h"
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
@@ -44,6 +46,8 @@ static void print_record(struct buffer *out, const struct job_key *key, const vo
 // several.
 static void print_triggers(struct buffer *out, const struct job_key *key, const struct definition *definition)
 {
+    if (definition_is_service(definition) != (strcmp(key->name, "restart") == 0))
+        return; // `restart` and `every` share a kind of trigger
     size_t count = key->flags & JOB_KEY_INPUT_ONLY ? 0 : due_count_kind(definition, key->trigger);
     bool is_list = count > 1 || (count && key->field->kind == JOB_FIELD_INSTANTS);
     for (size_t i = 0, printed = 0; printed < count; i++) {

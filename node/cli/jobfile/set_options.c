@@ -12,8 +12,8 @@
 #include "node/os/clock.h"
 
 // Each list holds mutually exclusive job keys: setting one of them removes the others from the job.
-static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", NULL};
-static const char *const COMMANDS[] = {"run", "shell", NULL};
+static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", "restart", NULL};
+static const char *const COMMANDS[] = {"run", "shell", "script", NULL};
 
 static struct job_file_entry *find_entry(const struct job_file_node *map, const char *key)
 {
@@ -133,6 +133,8 @@ static int change(const struct command_line *line, struct arena *arena, struct j
     RETURN_IF_ERROR(read_changes(line, job, arena, changes));
     remove_replaced(job, changes, TIMES);
     remove_replaced(job, changes, COMMANDS);
+    if (line->has_rest || find_entry(changes, "shell"))
+        remove_key(job, "args");
     if (!find_entry(job, "at") && !find_entry(changes, "at"))
         remove_key(job, "expires");
     for (size_t i = 0; i < changes->count; i++)

@@ -101,19 +101,19 @@ void yaml_writer_text(struct buffer *out, const char *text)
         yaml_writer_value(out, text);
 }
 
-// Returns true if `text` can be written as a literal block: several complete, non-empty lines of printable
-// ASCII, none starting with a space or #.
+// Returns true if `text` can be written as a literal block: it has several lines, does not begin with white
+// space, and has no character that needs an escape.
 static bool is_block(const char *text)
 {
-    size_t count = 0;
-    for (const char *c = text; *c; c++) {
-        bool is_first = c == text || c[-1] == '\n';
-        if ((*c != '\n' && (*c < ' ' || *c > '~')) || (is_first && strchr(" #\n", *c)) ||
-            (!c[1] && *c != '\n'))
+    const char *newline = strchr(text, '\n');
+    for (struct bytes rest = bytes_of_text(text); rest.size;) {
+        uint32_t c = 0;
+        const size_t size = unicode_decode(rest, &c);
+        if (!size || (needs_escape(c) && c != '\n' && c != '\t' && c != '"' && c != '\\'))
             return false;
-        count += is_first;
+        rest = bytes_of(rest.data + size, rest.size - size);
     }
-    return count > 1;
+    return newline && newline[1] && !strchr(" \t\n", text[0]);
 }
 
 void yaml_writer_lines(struct buffer *out, const char *text)
@@ -122,9 +122,12 @@ void yaml_writer_lines(struct buffer *out, const char *text)
         yaml_writer_text(out, text);
         return;
     }
-    buffer_add_text(out, "|");
-    for (; *text; text = strchr(text, '\n') + 1)
-        buffer_add_format(out, NESTED_LINE "%.*s", (int)strcspn(text, "\n"), text);
+    const char *end = text + strlen(text);
+    buffer_add_text(out, end[-1] != '\n' ? "|-" : end[-2] == '\n' ? "|+" : "|");
+    for (size_t size; text < end; text += size + 1) {
+        size = strcspn(text, "\n");
+        buffer_add_format(out, "%s%.*s", size ? NESTED_LINE : "\n", (int)size, text);
+    }
 }
 
 void yaml_writer_duration(struct buffer *out, uint64_t ms)

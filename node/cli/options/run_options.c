@@ -37,7 +37,8 @@ static int read_data(const struct command_line *line, const struct session *sess
     if (request->data.size > LIMIT_EVENT_DATA_SIZE_MAX)
         return print_usage("--data is limited to %d bytes; store larger data where the job can fetch it",
                            LIMIT_EVENT_DATA_SIZE_MAX);
-    if (!due_count_kind(&session->view.signed_.definition, DEFINITION_EVENT))
+    if (!due_count_kind(&session->view.signed_.definition, DEFINITION_EVENT) &&
+        !definition_find_stream(&session->view.signed_.definition))
         return print_usage("--data stands for the data of an event, but %s has no event trigger; use --env",
                            name_short_job(session->view.job));
     return COMMAND_DONE;

@@ -53,6 +53,9 @@ bool password_hint_find(const struct definition *definition, char ret_hint[PASSW
     const bool is_variable = name.text[0];
     for (size_t i = 0; i < definition->argument_count; i++)
         buffer_add_format(&command, "%s ", definition->argv[i]);
+    if (definition_find_stream(definition))
+        buffer_add_format(&command, "%s ", definition_find_stream(definition)->command);
+    buffer_add_text(&command, definition->script ? definition->script : "");
     buffer_add_text(&command, definition->shell ? definition->shell : "");
     buffer_add_u8(&command, 0);
     if (!is_variable)

@@ -86,8 +86,9 @@ static void measure(const struct definition *definition, struct pace *pace)
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind == DEFINITION_EVERY && trigger->from_end)
             add_schedule(definition, (int64_t)trigger->period_ms, pace);
-        else if (trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_MEMBER ||
-                 trigger->kind == DEFINITION_AFTER || trigger->throttle_ms)
+        else if (trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_STREAM ||
+                 trigger->kind == DEFINITION_MEMBER || trigger->kind == DEFINITION_AFTER ||
+                 trigger->throttle_ms)
             pace->peak += definition_rate(definition, trigger);
     }
 }

@@ -13,6 +13,9 @@ int job_webhook_add_trigger(struct job_schema_job *job, struct arena *arena)
     struct definition *definition = &job->definition;
     if (due_count_kind(definition, DEFINITION_EVENT))
         return COMMAND_DONE;
+    if (definition_is_service(definition))
+        return print_failure("%s cannot have both a webhook and `restart: always`; remove one",
+                             definition->name);
     if (definition->trigger_count == LIMIT_TRIGGER_COUNT_MAX)
         return print_failure("%s has %d triggers, and its webhook needs another; remove one",
                              definition->name, LIMIT_TRIGGER_COUNT_MAX);

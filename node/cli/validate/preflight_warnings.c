@@ -71,7 +71,7 @@ static void check_user(const struct check *check)
 // that contains a space and is not an existing path.
 static bool is_shell_line(const struct definition *definition)
 {
-    const char *first = definition->argument_count == 1 ? definition->argv[0] : "";
+    const char *first = definition->argument_count == 1 && !definition->script ? definition->argv[0] : "";
     return strchr(first, ' ') && access(first, F_OK) != 0;
 }
 

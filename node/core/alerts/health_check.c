@@ -10,6 +10,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
@@ -68,6 +69,10 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     if (need && job->ownership.role == OWNER_STATE_OWNER) { // name this node, since others show the text too
         const char *node = fleet_node_name(schedule->fleet, &schedule->self->id);
         *ret = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
+        return true;
+    }
+    if (!problem && health_is_responsible(job) && services_is_crash_looping(schedule->jobs, job)) {
+        *ret = reason_make(REASON_SERVICE_CRASH_LOOP, SERVICES_STABLE_MS, job->name);
         return true;
     }
     if (!problem || problem == job->path_warning)
@@ -179,6 +184,13 @@ static struct health_summary summarize(const struct schedule *schedule, const st
                                      .last_status = (uint8_t)outcomes->last.status};
     if (!job->spec.is_per_node)
         add_former_tasks(schedule, job, &summary);
+    // A service that is up is healthy. Its last failure is hidden until the run is stable and counts as a
+    // success, so that a crash loop does not begin with alerts about recoveries.
+    const int64_t up_ms = services_up_since_ms(schedule->jobs, job);
+    if (up_ms && schedule->self->wall_ms - up_ms >= SERVICES_STABLE_MS)
+        summary.good_ms = MAX_OF(summary.good_ms, up_ms);
+    else if (up_ms)
+        summary.bad_ms = 0;
     return summary;
 }
 

@@ -8,6 +8,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
@@ -44,7 +45,8 @@ static int64_t default_grace_ms(const struct search *search)
         if (own_ms > 0 && definition->triggers[i].kind != DEFINITION_AT)
             period_ms = MIN_OF(period_ms, own_ms);
     }
-    const uint64_t duration_ms = MAX_OF(definition->length_ms, (uint64_t)job->outcomes.estimate.mean_ms);
+    const uint64_t duration_ms =
+        job->spec.is_service ? 0 : MAX_OF(definition->length_ms, (uint64_t)job->outcomes.estimate.mean_ms);
     return MAX_OF(period_ms, (int64_t)OVERDUE_GRACE_MS_MIN) +
            (int64_t)(definition->wait_limit_ms + OVERDUE_DURATION_COUNT * duration_ms);
 }
@@ -76,6 +78,8 @@ static bool is_late_by_records(struct search *search, int64_t since_ms)
 // taken for a server.
 static int64_t allowance_ms(const struct search *search, const struct attempts_key *key)
 {
+    if (search->job->spec.is_service)
+        return DEFINITION_TIME_LIMIT_MS_NONE;
     if (search->job->spec.expect_within_ms)
         return 0;
     const struct definition *definition = jobs_definition(search->schedule->jobs, search->job);
@@ -176,7 +180,8 @@ static void find_skipped(struct search *search)
     const struct job *job = search->job;
     const struct job_skips *skips = &job->outcomes.skips;
     const int64_t since_ms = owed_ms(search, skips->first_ms);
-    if (!skips->first_ms || !is_late_by_records(search, since_ms) || skips->last_ms < jobs_resumed_ms(job))
+    if (!skips->first_ms || !is_late_by_records(search, since_ms) ||
+        skips->last_ms < MAX_OF(jobs_resumed_ms(job), services_up_since_ms(search->schedule->jobs, job)))
         return;
     const int64_t end_ms =
         job->trigger_count ? blackout_until_ms(job->triggers, since_ms + grace_ms(search)) : 0;
@@ -291,7 +296,8 @@ static void find_offline_task(struct search *search)
         if (job->outcomes.served_ms < since_ms || !is_late(search, since_ms) || !jobs_runs_on(jobs, job, id))
             continue;
         const struct definition *definition = jobs_definition(jobs, job);
-        if (!due_count_kind(definition, DEFINITION_FILE) && !due_count_kind(definition, DEFINITION_BOOT))
+        if (!due_count_kind(definition, DEFINITION_FILE) && !due_count_kind(definition, DEFINITION_BOOT) &&
+            !definition_find_stream(definition))
             add(search, since_ms,
                 reason_make(REASON_OVERDUE_NODE_OFFLINE, fleet_node_name(fleet, id)).packed);
     }

@@ -141,9 +141,9 @@ static void describe_command(const struct definition *definition, char out[SHOWN
 {
     struct phrase phrase;
     phrase_init(&phrase, out, SHOWN_TEXT_SIZE);
-    phrase_add(&phrase, "%s", definition->shell ? definition->shell : "");
+    phrase_add(&phrase, "%s", definition->shell ? definition->shell : definition->script ? "(script)" : "");
     for (size_t i = 0; i < definition->argument_count; i++)
-        phrase_add(&phrase, "%s%s", i ? " " : "", definition->argv[i]);
+        phrase_add(&phrase, "%s%s", phrase.size ? " " : "", definition->argv[i]);
     name_trim(out);
 }
 

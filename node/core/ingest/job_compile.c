@@ -57,7 +57,8 @@
 // otherwise 0.
 static uint32_t block_step_ms(const struct definition_trigger *trigger)
 {
-    bool is_dense = trigger->kind == DEFINITION_EVERY && trigger->period_ms < COALESCE_PERIOD_MS;
+    bool is_dense =
+        trigger->kind == DEFINITION_EVERY && !trigger->restarts && trigger->period_ms < COALESCE_PERIOD_MS;
     return is_dense ? (uint32_t)trigger->period_ms : 0;
 }
 
@@ -304,6 +305,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     update_dependencies(ingest, job, definition);
     job->spec.needs_clock = needs_clock(definition);
     job->spec.is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
+    job->spec.is_service = definition_is_service(definition);
     job->spec.zone_tag = jobs_zone_tag(definition);
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
     job->spec.expect_within_ms = definition->expect_within_ms;

@@ -1,6 +1,7 @@
 #include "node/core/job/fixed_delay.h"
 
 #include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
@@ -48,6 +49,8 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
     if (end_ms + state->end_period_ms < horizon_ms)
         end_ms = horizon_ms;
     int64_t due_ms = MAX_OF(end_ms + state->end_period_ms, definition->not_before_ms);
+    if (job->spec.is_service)
+        due_ms = MAX_OF(due_ms, services_restart_ms(jobs, job, end_ms));
     if (definition->not_after_ms && due_ms > definition->not_after_ms)
         return false;
     *ret_due_ms = due_ms;

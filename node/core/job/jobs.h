@@ -186,6 +186,7 @@ struct job_spec {
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
     bool is_at_most_once;
+    bool is_service;        // `restart: always` (services.h)
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_signer_expired; // the signer's key is outside its validity period
 };

@@ -50,7 +50,9 @@ struct run {
     bool is_reported; // a node that took the job over was told that the run is in progress here
     bool output_ended;
     bool is_cancelled;
-    bool is_frozen; // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+    bool is_service;         // started under a definition with `restart: always` (job/services.h)
+    const char *stop_reason; // static; why the service was told to stop, or NULL
+    bool is_frozen;          // the runner was told to freeze the run (scheduler/queue_dispatch.h)
     // The runner refused an earlier request to start this run, because a start condition was false
     // (scheduler/condition_wait.h).
     bool was_held;

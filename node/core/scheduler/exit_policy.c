@@ -3,6 +3,7 @@
 #include "crdt/job_table.h"
 #include "crdt/table_record.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
@@ -14,18 +15,19 @@
 
 #include <string.h>
 
-static void set_patterns(struct run *run, const struct definition *definition)
+static void set_policy(struct run *run, const struct definition *definition)
 {
+    run->is_service = definition && definition_is_service(definition);
     log_set_pattern(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
     log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
 }
 
 // Sets the success and failure patterns to search for in the run's output. They come from the definition that
 // the run started with, even if the job was edited since, because the output is scanned only once.
-static void load_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
+static void load_policy(const struct schedule *schedule, const struct job *job, struct run *run)
 {
     if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
-        set_patterns(run, jobs_definition(schedule->jobs, job));
+        set_policy(run, jobs_definition(schedule->jobs, job));
         return;
     }
     const struct table_record *record =
@@ -34,7 +36,7 @@ static void load_patterns(const struct schedule *schedule, const struct job *job
     struct definition definition = {0};
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
-    set_patterns(run, &definition);
+    set_policy(run, &definition);
 }
 
 void exit_policy_prepare(struct schedule *schedule, struct run *run)
@@ -45,11 +47,31 @@ void exit_policy_prepare(struct schedule *schedule, struct run *run)
     int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
     if (!run->log.offset)
-        load_patterns(schedule, job, run);
+        load_policy(schedule, job, run);
+}
+
+// Returns why the run of a service has to stop, or NULL if it is still wanted.
+static const char *find_stop_reason(const struct schedule *schedule, const struct run *run)
+{
+    const struct job *job = jobs_find(schedule->jobs, run->job);
+    if (!job || !job->row || job->incarnation != run->incarnation)
+        return REASON_CONST(SERVICE_REMOVED);
+    if (job->spec.is_paused)
+        return REASON_CONST(SERVICE_PAUSED);
+    if (!hash_equal(&run->start.definition, &job->spec.definition_id))
+        return REASON_CONST(SERVICE_EDITED);
+    if (schedule->self->drained || !jobs_runs_on(schedule->jobs, job, &schedule->self->id))
+        return REASON_CONST(SERVICE_MOVED);
+    return services_is_superseded(job, &run->key, &run->id) ? REASON_CONST(SERVICE_SUPERSEDED) : NULL;
 }
 
 void exit_policy_tick(struct schedule *schedule, struct run *run)
 {
+    if (run->is_service && run->state == RUN_RUNNING && !run->stop_reason && schedule->self->is_ready) {
+        run->stop_reason = find_stop_reason(schedule, run);
+        if (run->stop_reason)
+            runs_signal(schedule->runs, run, FRAME_TERM);
+    }
     if (run->state != RUN_RUNNING || !run->limit_ms || run->is_overdue ||
         schedule->self->wall_ms < run->limit_ms)
         return;
@@ -83,7 +105,9 @@ void exit_policy_apply(struct run *run)
     if (ended->kind != FRAME_ENDED || !run->started_ms || ended->status < LEDGER_CANCELLED ||
         run->is_cancelled)
         return;
-    if (run->limit_ms && ended->ended_ms >= run->limit_ms)
+    if (run->stop_reason)
+        set_result(run, LEDGER_CANCELLED, run->stop_reason);
+    else if (run->limit_ms && ended->ended_ms >= run->limit_ms)
         set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
     else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
         check_output(run);

@@ -196,7 +196,8 @@ static bool may_repeat(const struct schedule *schedule, const struct job *job, c
     if (plan->is_voted)
         return run_version_find(schedule->jobs, job, &plan->key, plan->attempt, &version) &&
                is_at_most_once(schedule, &version);
-    return !job->spec.is_at_most_once && definition->on_lost != DEFINITION_ON_LOST_REPORT &&
+    return !job->spec.is_at_most_once && !job->spec.is_service &&
+           definition->on_lost != DEFINITION_ON_LOST_REPORT &&
            attempts_last_attempt(due) < retry_attempts_max(definition);
 }
 

@@ -195,15 +195,29 @@ static void restore_claim(const struct schedule *schedule, struct job *job, cons
     attempts_claim(&job->attempts, &claim);
 }
 
+// Stops a service that this node cannot adopt, for example because it was deleted. Nothing else would end it.
+static void stop_if_service(struct schedule *schedule, const struct frame *frame)
+{
+    char name[NAME_JOB_SIZE];
+    const struct table_record *record = find_definition(schedule, frame, name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    if (record && frame->kind == FRAME_RUNNING)
+        table_record_definition(record, &arena, &definition);
+    if (definition_is_service(&definition))
+        runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
+}
+
 struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
 {
     struct attempts_key key;
     struct job *job = find_job(schedule, frame);
-    if (!job)
+    const struct attempt *attempt = job ? find_attempt(job, &frame->run, &key) : NULL;
+    if (attempt ? is_accounted_for(attempt, frame)
+                : !job || !job->row || !find_key(schedule, job, frame, &key)) {
+        stop_if_service(schedule, frame);
         return NULL;
-    const struct attempt *attempt = find_attempt(job, &frame->run, &key);
-    if (attempt ? is_accounted_for(attempt, frame) : !job->row || !find_key(schedule, job, frame, &key))
-        return NULL;
+    }
     if (!attempt && !runs_is_future(schedule->runs, &key))
         restore_claim(schedule, job, &key, frame);
     struct run *run = runs_add(schedule->runs, &frame->run, job);

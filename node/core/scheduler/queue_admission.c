@@ -32,7 +32,10 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     // around a key's slot limit.
     static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
     const bool is_channel = definition_channel_name(job->name) && !definition->demand.count && !quota.slots;
-    const struct resources demand = is_channel ? (struct resources){&no_slot, 1} : definition->demand;
+    // Nor does a service, which would never give its slot back.
+    const bool is_free =
+        is_channel || (definition_is_service(definition) && !definition->demand.count && !quota.is_limited);
+    const struct resources demand = is_free ? (struct resources){&no_slot, 1} : definition->demand;
     bool is_guess = !length_ms && !job->outcomes.estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
     const struct queue_params params = {
@@ -42,7 +45,7 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
         .quota = quota,
         .is_guess = is_guess,
         .is_stated = length_ms != 0,
-        .preemptible = is_channel ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
+        .preemptible = is_free ? DEFINITION_PREEMPTIBLE_NO : definition->preemptible};
     return queue_add(&schedule->jobs->queue, &params, &demand, schedule->self->now_ms);
 }
 

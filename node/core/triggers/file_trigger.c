@@ -1,7 +1,7 @@
-// file_trigger.c - starts jobs on the file changes that the runner reports.
+// file_trigger.c - starts jobs on the file changes and stream lines that the runner reports.
 //
 // The runner keeps each batch of changes on disk and repeats it until it is settled (watchers_supervisor.h),
-// so this side needs no state besides the ledger.
+// so this side needs no state besides the ledger. A line of a stream is offered in the same way (streams.h).
 #include "node/core/triggers/triggers.h"
 
 #include "node/calendar/due_times.h"
@@ -25,7 +25,8 @@
 void triggers_watch_files(struct schedule *schedule, struct job *job)
 {
     if (schedule->self->is_ready && job->row && job->spec.has_event_trigger &&
-        due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_FILE) &&
+        (due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_FILE) ||
+         definition_find_stream(jobs_definition(schedule->jobs, job))) &&
         jobs_runs_on(schedule->jobs, job, &schedule->self->id))
         runner_feed_record(schedule->self, &job->spec.definition_id);
 }
@@ -68,6 +69,11 @@ static bool is_handled(const struct definition *definition, const struct attempt
                         (due && attempts_last_attempt(due) >= retry_attempts_max(definition)));
 }
 
+static bool is_of_stream(const struct schedule *schedule, const struct job *job, const struct frame *frame)
+{
+    return cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_STREAM;
+}
+
 static void handle_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
 {
     const struct hash *token = &frame->start.cause_record;
@@ -78,7 +84,7 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
     if (due || frame->batch != FRAME_BATCH_WAITING)
         schedule_settle_files(schedule, token, is_handled(definition, due, frame->batch),
                               due && run_task_of_attempts(definition, due).status == LEDGER_OK);
-    else if (schedule_fire(schedule, job, frame->start.trigger, token))
+    else if (schedule_fire(schedule, job, frame->start.trigger, token) && !is_of_stream(schedule, job, frame))
         event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
 }
 
@@ -88,7 +94,8 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
         struct job *job = schedule->jobs->items[i];
         if (job->row && job->spec.has_event_trigger &&
             hash_equal(&job->spec.definition_id, &frame->start.definition) &&
-            cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE)
+            (cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE ||
+             is_of_stream(schedule, job, frame)))
             handle_batch(schedule, job, frame);
     }
 }
@@ -100,9 +107,13 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
         struct job *job = schedule->jobs->items[i];
         if (!job->row || !hash_equal(&job->spec.definition_id, &frame->start.definition))
             continue;
-        // The trigger belonged to a replaced schedule, unless only the job's nodes have changed
+        // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have
+        // changed
         struct attempts_key key = cause_key(schedule->sources, job, 0, token);
-        key.schedule_version -= key.schedule_version > 1;
+        if (is_of_stream(schedule, job, frame))
+            key.trigger = frame->start.trigger;
+        else
+            key.schedule_version -= key.schedule_version > 1;
         const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
         if (!find_run(job, token))
             schedule_write_skip(schedule, job, &key, 0, &skip);
@@ -120,7 +131,9 @@ void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
                         trigger < job->trigger_count;
         if (!is_match || !jobs_set_warning(&job->triggers[trigger], frame->reason))
             continue;
-        const char *entry = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
+        const char *entry = frame->reason[0]                     ? frame->reason
+                            : is_of_stream(schedule, job, frame) ? REASON_CONST(LOG_STREAM_RECOVERED)
+                                                                 : REASON_CONST(LOG_WATCH_RECOVERED);
         event_log_write(schedule->self, job, NULL, entry);
         outbox_notice(&schedule->self->outbox, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, "job %s: %s",
                       job->name, reason_text(entry).text);

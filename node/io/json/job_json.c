@@ -7,7 +7,7 @@
 
 static void describe_calendar(struct object out, const struct definition_trigger *trigger)
 {
-    bool is_every = trigger->kind == DEFINITION_EVERY;
+    bool is_every = trigger->kind == DEFINITION_EVERY && !trigger->restarts;
     if (object_has(out, trigger->kind == DEFINITION_CRON))
         object_text(out, "cron", trigger->expression);
     if (object_has(out, trigger->kind == DEFINITION_AT))
@@ -39,6 +39,10 @@ static void describe_trigger(struct object out, const void *item)
             window_print(trigger, &window);
         object_text_or_null(out, "window", window.size ? (const char *)window.data : "");
     }
+    if (object_has(out, trigger->restarts))
+        object_text(out, "restart", "always");
+    if (object_has(out, trigger->kind == DEFINITION_STREAM))
+        object_text(out, "stream", trigger->command);
     if (object_has(out, trigger->kind == DEFINITION_BOOT))
         object_count(out, "boot_delay_ms", trigger->delay_ms);
     if (object_has(out, trigger->kind == DEFINITION_MEMBER))

@@ -30,6 +30,8 @@ bool check_is_backfill(const struct check *check)
 
 struct bytes check_event_data(const struct check *check)
 {
+    if (check->line)
+        return buffer_view(check->line);
     if (check->event)
         return check->event->event.data;
     return check->request ? check->request->request.data : (struct bytes){0};
@@ -59,8 +61,7 @@ int64_t check_wall_ms(const struct check *check)
 static int64_t earlier_attempts_ms(const struct check *check)
 {
     const struct definition *definition = &check->definition;
-    int64_t limit_ms =
-        definition->time_limit_ms ? (int64_t)definition->time_limit_ms : DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    int64_t limit_ms = definition_time_limit_ms(definition);
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
     for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < REPLAY_GUARD_AGE_MS; attempt++) {
@@ -92,6 +93,12 @@ const struct zone *check_zone(struct check *check)
     if (!zone)
         check_deny(check, REASON_ZONE_NOT_LOADED, check->definition.zone);
     return zone;
+}
+
+bool check_is_placed_elsewhere(const struct check *check, int outcome)
+{
+    const enum reason_code code = outcome == CHECK_DENIED ? reason_code(check->reason.packed) : REASON_NONE;
+    return code == REASON_SELECTOR_MISMATCH || code == REASON_WRONG_NODE || code == REASON_NODE_EXCLUDED;
 }
 
 void check_use_own_series(struct check *check)

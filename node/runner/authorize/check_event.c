@@ -16,6 +16,7 @@
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/start_check.h"
+#include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
 
 // Verifies a start caused by a boot trigger. The wall clock cannot be trusted at boot, so repeated starts are
@@ -48,6 +49,18 @@ static int verify_file(struct check *check, const struct definition_trigger *tri
     check->file_change = change;
     check->file_path = trigger->path;
     check_use_own_series(check);
+    return 0;
+}
+
+// Verifies a start caused by a stream: the runner itself must have read the line, for this job.
+static int verify_line(struct check *check)
+{
+    const struct streams_line *line =
+        streams_find_line(check->context->streams, &check->definition, &check->start->cause_record);
+    if (!line)
+        return check_deny(check, REASON_STREAM_LINE_UNKNOWN);
+    check->event_ms = check->key.due_ms = line->wall_ms;
+    check->line = &line->text;
     return 0;
 }
 
@@ -415,6 +428,8 @@ static int verify_cause(struct check *check, const struct definition_trigger *tr
         return verify_boot(check, trigger);
     case DEFINITION_FILE:
         return verify_file(check, trigger);
+    case DEFINITION_STREAM:
+        return verify_line(check);
     case DEFINITION_EVENT:
         return verify_event(check, trigger);
     case DEFINITION_MEMBER:

@@ -16,10 +16,11 @@ static bool append_arguments(struct definition *definition, const char *const *w
     // The second "/bin/sh" becomes the script's $0, so that the words start at $1.
     const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
     size_t kept = definition->shell ? COUNT_OF(shell) : definition->argument_count;
-    const char **argv = arena_alloc(arena, kept + count, sizeof *argv);
+    const char **argv = arena_alloc(arena, kept + count + 1, sizeof *argv);
     if (!argv)
         return false;
-    memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
+    for (size_t i = 0; i < kept; i++)
+        argv[i] = definition->shell ? shell[i] : definition->argv[i];
     for (size_t i = 0; i < count; i++)
         argv[kept + i] = words[i];
     definition->shell = NULL;
@@ -72,7 +73,7 @@ static int change_command(struct check *check, const struct run_request *request
             return check_deny(check, REASON_SECRET_OVERRIDDEN, definition->secrets[i].variable);
     arena_allow(&check->arena, run_request_override_size(request));
     if (request->has_arguments) // they replace all but the program
-        definition->argument_count = MIN_OF(definition->argument_count, (size_t)1);
+        definition->argument_count = definition->script ? 0 : MIN_OF(definition->argument_count, (size_t)1);
     if ((request->has_arguments &&
          !append_arguments(definition, request->arguments, request->argument_count, &check->arena)) ||
         (request->variable_count && !add_variables(definition, request, &check->arena)))

@@ -1,4 +1,5 @@
 #include "node/runner/authorize/local_policy.h"
+#include "proto/record/shebang.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -162,12 +163,16 @@ static void refresh(struct policy *policy)
 static char *join_command(const struct definition *definition)
 {
     struct buffer text = {0};
+    struct shebang shebang;
     if (definition->shell) {
         buffer_add_text(&text, "/bin/sh -c ");
         buffer_add_text(&text, definition->shell);
+    } else if (definition->script && !shebang_parse(definition->script, &shebang)) {
+        buffer_add_format(&text, "%s -c ", shebang.interpreter);
+        buffer_add_text(&text, definition->script);
     }
     for (size_t i = 0; !definition->shell && i < definition->argument_count; i++) {
-        if (i)
+        if (text.size)
             buffer_add_u8(&text, ' ');
         buffer_add_text(&text, definition->argv[i]);
     }
@@ -272,6 +277,18 @@ static bool allows(const struct policy *policy, const struct definition *definit
     return !evaluation.denial.packed[0];
 }
 
+static const char *stream_command(const struct definition *definition)
+{
+    const struct definition_trigger *stream = definition_find_stream(definition);
+    return stream ? stream->command : NULL;
+}
+
+static bool shell_needs_exception(const struct policy *policy, const char *shell)
+{
+    AUTO_FREE char *command = shell ? join_command(&(struct definition){.shell = shell}) : NULL;
+    return command && needs_exception(policy, command);
+}
+
 size_t policy_list_variable_rules(const struct policy *policy, const struct definition *definition,
                                   struct env_file_rule *out)
 {
@@ -281,11 +298,9 @@ size_t policy_list_variable_rules(const struct policy *policy, const struct defi
             out[count++] =
                 (struct env_file_rule){policy->path, policy->lines[i].pattern, policy->lines[i].allows};
     AUTO_FREE char *command = join_command(definition);
-    AUTO_FREE char *condition =
-        conditions_command(&definition->when)
-            ? join_command(&(struct definition){.shell = conditions_command(&definition->when)})
-            : NULL;
-    if (needs_exception(policy, command) || (condition && needs_exception(policy, condition)))
+    if (needs_exception(policy, command) ||
+        shell_needs_exception(policy, conditions_command(&definition->when)) ||
+        shell_needs_exception(policy, stream_command(definition)))
         out[count++] = (struct env_file_rule){policy->path, "*", false};
     return count;
 }
@@ -308,8 +323,10 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
         *ret_reason = policy->problem;
         return false;
     }
-    struct definition condition = *definition;
+    struct definition condition = *definition, stream = *definition;
+    stream.shell = stream_command(definition);
     condition.shell = conditions_command(&definition->when);
     return allows(policy, definition, ret_reason) &&
-           (!condition.shell || allows(policy, &condition, ret_reason));
+           (!condition.shell || allows(policy, &condition, ret_reason)) &&
+           (!stream.shell || allows(policy, &stream, ret_reason));
 }

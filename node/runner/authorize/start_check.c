@@ -47,8 +47,8 @@ static void add_optional_text(struct hasher *hasher, const char *text)
 
 static struct hash hash_command(const struct definition *definition)
 {
-    const char *const texts[] = {definition->user, definition->shell, definition->directory,
-                                 definition->standard_input, definition->env_file};
+    const char *const texts[] = {definition->user,           definition->shell,    definition->directory,
+                                 definition->standard_input, definition->env_file, definition->script};
     const uint64_t numbers[] = {definition->argument_count, definition->environment_count,
                                 definition->input_count,    definition->event_input,
                                 definition->privileges,     definition->background,
@@ -161,7 +161,7 @@ static int rule_definition(struct check *check)
     if (definition_find_unmet_need(definition))
         return check_deny(check, REASON_FEATURE_MISSING, definition_find_unmet_need(definition));
     for (size_t i = 0; i < definition->trigger_count; i++)
-        if (definition->triggers[i].kind > DEFINITION_ALERT)
+        if (definition->triggers[i].kind > DEFINITION_STREAM)
             return check_deny(check, REASON_TRIGGER_UNSUPPORTED);
     return 0;
 }

@@ -53,6 +53,7 @@ struct check_context {
     const struct rate_limit *rate_limit;
     const struct processes *processes;
     const struct watchers *watchers;
+    const struct streams *streams;
     struct policy *policies[2];
     struct account_cache *accounts;
     const uint8_t *boot; // boot id of this machine, 16 bytes
@@ -102,6 +103,7 @@ struct check {
     bool is_user_pending;                  // the account lookup is still in progress
     bool is_paused;                        // the job is paused, which `allows_pause` lets pass
     const struct watch_batch *file_change; // changed files that trigger the run, or NULL
+    const struct buffer *line;             // line of a stream that triggers the run, or NULL
     const char *file_path;                 // the watched path that has them
     // What the job's commands get besides their environment; set by check_secrets()
     struct opened_secrets secrets;
@@ -118,6 +120,8 @@ int check_start(struct check *check, const struct check_context *context,
 // from `start`. Returns the same values as check_start.
 int check_eligibility(struct check *check, const struct check_context *context,
                       const struct frame_start *start) WARN_UNUSED;
+// Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
+bool check_is_placed_elsewhere(const struct check *check, int outcome);
 void check_deinit(struct check *check);
 
 // check_deny_for and check_deny reject the start: both record the reason and return CHECK_DENIED. check_deny

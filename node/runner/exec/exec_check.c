@@ -9,6 +9,7 @@
 
 #include "node/runner/exec/environment.h"
 #include "proto/record/definition.h"
+#include "proto/record/shebang.h"
 
 // Disables the sanitizers, which do not know the stack that a cloned child runs on.
 #define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
@@ -20,10 +21,22 @@ static size_t first_path_size(const char *line)
     return line[0] == '/' && strchr(" \t\n;|&<>", line[size]) ? size : 0;
 }
 
+// Returns the interpreter of a script, looking through a plain use of env. The result points into `shebang`.
+static const char *script_program(const char *script, struct shebang *shebang)
+{
+    const char *name = shebang->argument;
+    const bool uses_env =
+        !shebang_parse(script, shebang) && strcmp(shebang->interpreter, "/usr/bin/env") == 0;
+    return uses_env && name[0] && name[0] != '-' && !strchr(name, '=') ? name : shebang->interpreter;
+}
+
 struct exec_check_subject exec_check_subject_of(const struct definition *definition, const char *node)
 {
     struct exec_check_subject subject = {.is_for_shell = definition->shell != NULL};
-    const char *text = definition->shell ? definition->shell : definition->argv[0];
+    struct shebang shebang = {0};
+    const char *text = definition->script  ? script_program(definition->script, &shebang)
+                       : definition->shell ? definition->shell
+                                           : definition->argv[0];
     size_t size = definition->shell ? first_path_size(text) : strlen(text);
     if (size < sizeof subject.program)
         memcpy(subject.program, text, size);

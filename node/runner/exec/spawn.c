@@ -251,11 +251,10 @@ IN_CHILD static bool write_secret_path(char *path, int fd)
     return true;
 }
 
-IN_CHILD static bool open_secret_file(const struct opened_secret *secret, int fd)
+IN_CHILD static bool open_sealed_file(const char *name, const char *data, size_t size, int fd)
 {
-    const int file = (int)syscall(SYS_memfd_create, "katydid-secret", MFD_ALLOW_SEALING);
-    return file >= 0 && fchmod(file, S_IRUSR) == 0 &&
-           syscall(SYS_write, file, secret->value, secret->size) == (long)secret->size &&
+    const int file = (int)syscall(SYS_memfd_create, name, MFD_ALLOW_SEALING);
+    return file >= 0 && fchmod(file, S_IRUSR) == 0 && syscall(SYS_write, file, data, size) == (long)size &&
            lseek(file, 0, SEEK_SET) == 0 &&
            syscall(SYS_fcntl, file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) ==
                0 &&
@@ -266,10 +265,18 @@ IN_CHILD static bool open_secret_files(struct child_state *child)
 {
     const struct opened_secrets *secrets = &child->request->secrets;
     for (int i = 0; i < (int)secrets->count; i++)
-        if (secrets->items[i].is_file && (!open_secret_file(&secrets->items[i], SPAWN_SECRET_FD + i) ||
+        if (secrets->items[i].is_file && (!open_sealed_file("katydid-secret", secrets->items[i].value,
+                                                            secrets->items[i].size, SPAWN_SECRET_FD + i) ||
                                           !write_secret_path(child->secret_paths[i], SPAWN_SECRET_FD + i)))
             return fail(child, STAGE_SECRET_FILE);
     return true;
+}
+
+IN_CHILD static bool open_script(struct child_state *child)
+{
+    const char *script = child->request->script;
+    return !script || open_sealed_file("katydid-script", script, strlen(script), SPAWN_SCRIPT_FD) ||
+           fail(child, STAGE_SETUP);
 }
 
 IN_CHILD static bool enter_directory(struct child_state *child)
@@ -358,7 +365,8 @@ IN_CHILD static int child_main(void *argument)
         fail(child, STAGE_SETUP);
     else if (arm_death_signal(child) && enter_cgroup(child) && switch_user(child) && unshare_files(child) &&
              open_files(child) && (child->env_text ? read_env_file(child) : open_secret_files(child)) &&
-             enter_directory(child) && set_limits(child) && set_own_limits(child) && check_program(child)) {
+             open_script(child) && enter_directory(child) && set_limits(child) && set_own_limits(child) &&
+             check_program(child)) {
         sigaction(SIGPIPE, &standard, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);

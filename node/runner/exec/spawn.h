@@ -35,6 +35,8 @@
 #include "proto/record/definition_options.h"
 
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
+#define SPAWN_SCRIPT_FD   99
+#define SPAWN_SCRIPT_PATH "/proc/self/fd/99"
 // The descriptor and path of $KATYDID_OUTPUT. The number is above those that scripts and shells choose.
 #define SPAWN_VALUES_FD   100
 #define SPAWN_VALUES_PATH "/proc/self/fd/100"
@@ -59,6 +61,7 @@ struct spawn_request {
     const struct account *account; // user to switch to; must be our own unless we are root
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
+    const char *script;            // text to pass as a sealed file at SPAWN_SCRIPT_PATH, or NULL
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct env_file env_file;      // adds to `environment`, and may change `path`
     struct opened_secrets secrets; // borrowed; overrides `environment` and `env_file`

@@ -189,17 +189,20 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->verified =
         (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     runner->journal.log.fd = -1;
-    runner->upgrade = (struct hot_upgrade){
-        .state = {&runner->dir, &runner->control, &runner->upgrade.requester, &runner->processes},
-        .journal = &runner->journal,
-        .build = options->build,
-        .store_version = options->store_version,
-        .listener = -1,
-        .requester = -1};
+    runner->upgrade =
+        (struct hot_upgrade){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
+                                       &runner->processes, &runner->streams},
+                             .journal = &runner->journal,
+                             .build = options->build,
+                             .store_version = options->store_version,
+                             .listener = -1,
+                             .requester = -1};
     runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
+    runner->streams =
+        (struct streams){.child = &runner->child, .dir = &runner->dir, .ready = runner->watchers.ready};
     runner->resolver = resolver_open(&options->addresses);
     runner->child_args =
         base_alloc(options->argument_count + RESOLVER_TEXT_COUNT, sizeof *runner->child_args);
@@ -219,6 +222,7 @@ static void close_all(struct runner *runner)
         unlinkat(runner->dir.directory, "control", 0);
     }
     file_close_fd(&runner->signals);
+    streams_deinit(&runner->streams);
     condition_commands_deinit(&runner->conditions);
     sensor_cache_free(runner->sensors);
     spawn_pool_close(runner->spawn_pool);
@@ -417,13 +421,6 @@ static void update_addresses(struct runner *runner)
     child_kill(&runner->child, "a configured host name resolves to a new address");
 }
 
-// Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
-static bool is_placed_elsewhere(const struct check *check, int outcome)
-{
-    const enum reason_code code = outcome == CHECK_DENIED ? reason_code(check->reason.packed) : REASON_NONE;
-    return code == REASON_SELECTOR_MISMATCH || code == REASON_WRONG_NODE || code == REASON_NODE_EXCLUDED;
-}
-
 // Starts or stops the watcher of a file trigger. It runs only while the job is authorized on this node and
 // the job's user exists.
 static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
@@ -436,7 +433,7 @@ static void authorize_watch(struct runner *runner, struct watchers_item *item, u
     item->is_paused = check.is_paused;
     if (outcome == CHECK_NEED)
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
-    else if (is_placed_elsewhere(&check, outcome) && item->state.log.fd >= 0)
+    else if (check_is_placed_elsewhere(&check, outcome) && item->state.log.fd >= 0)
         watchers_drop(item, &item->definition);
     else if (outcome != 0 || check.user_error)
         watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);
@@ -453,7 +450,7 @@ static void authorize_last_scan(struct runner *runner, struct watchers_item *ite
     const struct frame_start start = {.definition = item->dropped_by};
     context.allows_pause = true;
     int outcome = check_eligibility(&check, &context, &start);
-    if (is_placed_elsewhere(&check, outcome))
+    if (check_is_placed_elsewhere(&check, outcome))
         outcome = 0;
     if (now_ms >= item->last_scan_until_ms || outcome == CHECK_DENIED)
         watchers_scan_dropped(&runner->watchers, item, NULL, now_ms);
@@ -501,6 +498,7 @@ static void tick(struct runner *runner)
     runner_report_new(runner, now_ms);
     runner_sweep(runner, now_ms);
     watchers_advance(&runner->watchers, now_ms);
+    streams_advance(&runner->streams, now_ms);
     stop_network_process(runner, now_ms);
     if (child_tick(&runner->child, now_ms))
         runner_greet(runner);
@@ -513,6 +511,7 @@ static void tick(struct runner *runner)
         renew_reserve_file(runner, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);
         update_watches(runner, now_ms);
+        runner_update_streams(runner, now_ms);
         condition_commands_tick(&runner->conditions, now_ms);
         preflight_tick(&runner->preflight, now_ms);
         if (resolver_has_changed(runner->resolver))
@@ -539,7 +538,7 @@ static void tick(struct runner *runner)
 static uint64_t beat_deadline_ms(const struct runner *runner)
 {
     const bool is_idle = runner->child.state == CHILD_UP && runner->child.is_idle &&
-                         !runner->processes.count &&
+                         !runner->processes.count && streams_are_idle(&runner->streams) &&
                          runner->beat_at_ms > runner->active_ms + RUNNER_ACTIVE_MS;
     return runner->beat_at_ms + (is_idle ? FRAME_IDLE_BEAT_MS : 0);
 }
@@ -589,8 +588,10 @@ static void poll_once(struct runner *runner)
         child_closed(&runner->child, clock_now_ms());
     if (ready[1].revents & (POLLIN | POLLHUP | POLLERR))
         runner_listen(runner);
-    if (ready[2].revents)
+    if (ready[2].revents) {
         watchers_read(&runner->watchers);
+        streams_read(&runner->streams);
+    }
     if (ready[6].revents)
         runner_pump_filters(runner);
     if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))

@@ -21,16 +21,16 @@ static bool is_tracked(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
     return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
-           watchers_has(&runner->watchers, pid) || condition_commands_has(&runner->conditions, pid) ||
-           processes_find_pid(&runner->processes, pid) || spawn_pool_has(runner->spawn_pool, pid) ||
-           output_forwarder_shares_session(pid);
+           watchers_has(&runner->watchers, pid) || streams_has(&runner->streams, pid) ||
+           condition_commands_has(&runner->conditions, pid) || processes_find_pid(&runner->processes, pid) ||
+           spawn_pool_has(runner->spawn_pool, pid) || output_forwarder_shares_session(pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
 {
     const struct runner *runner = context;
     const struct processes_run *run = processes_find(&runner->processes, id);
-    return run && run->state != PROCESSES_ENDED;
+    return run ? run->state != PROCESSES_ENDED : streams_is_live(&runner->streams, id);
 }
 
 static struct descendants_filter filter_of(struct runner *runner)
@@ -83,7 +83,8 @@ static void reap_one(struct runner *runner, pid_t pid)
         reap_run(runner, run);
         return;
     }
-    if (condition_commands_reap(&runner->conditions, pid) || reap_forwarder(runner, pid))
+    if (condition_commands_reap(&runner->conditions, pid) || streams_reap(&runner->streams, pid) ||
+        reap_forwarder(runner, pid))
         return;
     if (pid == runner->child.pid)
         // The network process has exited. Read its last frames, so that results it acknowledged are not sent

@@ -45,6 +45,7 @@ struct check_context runner_context(struct runner *runner)
                                   .rate_limit = &runner->rate_limit,
                                   .processes = &runner->processes,
                                   .watchers = &runner->watchers,
+                                  .streams = &runner->streams,
                                   .policies = {&runner->policies[0], &runner->policies[1]},
                                   .accounts = &runner->accounts,
                                   .refusal = runner->refusal[0] ? runner->refusal : NULL,
@@ -110,6 +111,9 @@ static void flush_records(struct runner *runner)
         send_answer(runner, &runner->answers[i]);
         if (runner->answers[i].ok && watchers_register(&runner->watchers, &runner->answers[i].record))
             runner->beat_at_ms = 0; // start the watchers at once
+        if (runner->answers[i].ok &&
+            streams_register(&runner->streams, &runner->verified, &runner->answers[i].record))
+            runner->beat_at_ms = 0;
     }
     if (runner->parked_count)
         try_parked(runner, runner->answers, runner->answer_count);
@@ -184,6 +188,7 @@ static void on_file_settled(struct runner *runner, const struct frame *frame)
         watchers_keep(&runner->watchers, &frame->cause);
     else
         watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
+    streams_settle(&runner->streams, &frame->cause, frame->ok, clock_now_ms());
     watchers_settle_dropped(&runner->watchers, &frame->cause);
 }
 

@@ -17,6 +17,7 @@
 #include "node/runner/loop/runner.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/upgrade/hot_upgrade.h"
+#include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
 
 enum {
@@ -72,6 +73,7 @@ struct runner {
     struct processes processes;
     struct spawn_pool *spawn_pool; // owned
     struct watchers watchers;
+    struct streams streams;
     struct sensor_cache *sensors; // owned; NULL until a job needs a sensor
     struct condition_commands conditions;
     struct preflight preflight;
@@ -148,6 +150,9 @@ void runner_sweep(struct runner *runner, uint64_t now_ms);
 void runner_add_leftover(void *context, const struct journal_leftover *leftover);
 // Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
 void runner_end_leftovers(struct runner *runner);
+
+// Starts and stops stream commands as their jobs allow (runner_streams.c). Call once a second.
+void runner_update_streams(struct runner *runner, uint64_t now_ms);
 
 // Stops the runs of revoked and expired keys (run_revocation.c). Call once a second.
 void run_revocation_tick(struct runner *runner);

@@ -13,6 +13,7 @@
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
+#include "proto/record/shebang.h"
 
 static struct bytes input_of(const struct check *check)
 {
@@ -33,6 +34,25 @@ static void set_channel_variables(const struct runner *runner, struct environmen
     environment_set(environment, "KATYDID_DIR", directory);
 }
 
+// Returns the NULL-terminated command line, which may point into `shebang`. The caller frees the array.
+static const char **new_arguments(const struct definition *definition, struct shebang *shebang)
+{
+    const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv), **next = argv;
+    if (definition->shell) {
+        *next++ = "/bin/sh";
+        *next++ = "-c";
+        *next++ = definition->shell;
+    } else if (definition->script && !shebang_parse(definition->script, shebang)) {
+        *next++ = shebang->interpreter;
+        if (shebang->argument[0])
+            *next++ = shebang->argument;
+        *next++ = SPAWN_SCRIPT_PATH;
+    }
+    for (size_t i = 0; i < definition->argument_count; i++)
+        *next++ = definition->argv[i];
+    return argv;
+}
+
 static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
                         struct processes_run *run)
 {
@@ -48,14 +68,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
         set_channel_variables(runner, &environment);
-    AUTO_FREE const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
-    for (size_t i = 0; i < definition->argument_count; i++)
-        argv[i] = definition->argv[i];
-    if (definition->shell) {
-        argv[0] = "/bin/sh";
-        argv[1] = "-c";
-        argv[2] = definition->shell;
-    }
+    struct shebang shebang;
+    AUTO_FREE const char **argv = new_arguments(definition, &shebang);
     // The cast is safe, because exec does not modify the strings.
     struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                     .environment = environment.entries,
@@ -63,6 +77,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .account = &check->user,
                                     .directory = definition->directory,
                                     .standard_input = input_of(check),
+                                    .script = definition->script,
                                     .env_file = check->env_file,
                                     .secrets = check->secrets,
                                     .gets_own_program = is_channel,
@@ -90,8 +105,7 @@ static struct processes_authority authority_of(const struct check *check)
 static struct processes_run new_run(const struct check *check, int64_t wall_ms, uint64_t now_ms)
 {
     const struct definition *definition = &check->definition;
-    uint64_t limit_ms =
-        definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    uint64_t limit_ms = (uint64_t)definition_time_limit_ms(definition);
     struct processes_run run = {
         .id = check->run,
         .job = check->job_hash,
@@ -202,7 +216,8 @@ void start_collect(struct runner *runner)
     struct spawn_pool_result done;
     while (spawn_pool_pop(runner->spawn_pool, &done)) {
         if (condition_commands_spawned(&runner->conditions, &done) ||
-            preflight_finish(&runner->preflight, &done) || watchers_spawned(&runner->watchers, &done))
+            preflight_finish(&runner->preflight, &done) || watchers_spawned(&runner->watchers, &done) ||
+            streams_spawned(&runner->streams, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
@@ -253,6 +268,7 @@ void start_run(struct runner *runner, const struct check *check)
         start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
         watchers_set_progress(&runner->watchers, &check->start->cause_record, FRAME_BATCH_STARTED);
+        streams_mark_started(&runner->streams, &check->start->cause_record);
         spawn_run(runner, check, &run);
     }
 }

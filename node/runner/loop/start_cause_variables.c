@@ -1,16 +1,16 @@
 // start_cause_variables.c - sets the environment variables that tell a command why it runs.
 //
 // KATYDID_CAUSE is one of: schedule, catch-up, backfill, manual, retry, event, after, boot, member, file,
-// alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
-// (node/calendar/text/trigger_text.h), or "manual" for a manual run.
-// KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
-// more:
+// stream, alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event
+// deploy" (node/calendar/text/trigger_text.h), or "manual" for a manual run. KATYDID_DUE is the due time, the
+// time of the run request, or the time of the trigger event. Some causes set more:
 //
 //     boot    KATYDID_BOOT           the kernel's boot id
 //     event   KATYDID_EVENT          namespace/name
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
+//     stream  KATYDID_EVENT_DATA     likewise, the line
 //     retry   KATYDID_DUE and the variables of `event`, `member`, `after` and `file`, as the repeated run
 //             had them; KATYDID_BOOT of the present boot
 //     member  KATYDID_MEMBER         the node's name
@@ -41,6 +41,7 @@ static const char *cause_text(const struct check *check)
     static const char *const texts[] = {
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
         [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_ALERT] = "alert",
+        [DEFINITION_STREAM] = "stream",
     };
     if (check_is_manual(check))
         return ledger_root_is_zero(&check->request->request.root) ? "manual" : "retry";
@@ -156,7 +157,7 @@ static void add_event_data(struct environment *environment, const struct check *
     const struct bytes data = check_event_data(check);
     struct buffer text = {0};
     if (check->definition.event_input ||
-        (data.size ? memchr(data.data, 0, data.size) != NULL : !check->event))
+        (data.size ? memchr(data.data, 0, data.size) != NULL : !check->event && !check->line))
         return;
     buffer_add(&text, data.data, data.size);
     set_text(environment, "KATYDID_EVENT_DATA", &text);

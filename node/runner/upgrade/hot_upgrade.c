@@ -210,9 +210,12 @@ static void try_upgrade(struct hot_upgrade *upgrade)
 
 // Returns true if a spawn thread is still starting a command. The runner must not exec the new program then,
 // because that would interrupt the start. Also arranges for the runner to be woken when the start finishes.
-static bool awaits_start(const struct processes *processes)
+static bool awaits_start(const struct upgrade_state *state)
 {
+    const struct processes *processes = state->processes;
     bool awaits = false;
+    for (size_t i = 0; i < state->streams->count; i++)
+        awaits |= state->streams->items[i]->command.starting != NULL;
     for (size_t i = 0; i < processes->count; i++)
         if (processes->items[i]->starting) {
             spawn_pool_await(processes->items[i]->starting);
@@ -232,7 +235,7 @@ bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_netw
         disconnect(upgrade);
     else if (!upgrade->program || !is_network_down)
         return false;
-    else if (!awaits_start(upgrade->state.processes))
+    else if (!awaits_start(&upgrade->state))
         try_upgrade(upgrade);
     else if (now_ms >= upgrade->until_ms)
         refuse(upgrade,

@@ -5,7 +5,14 @@
 #include "proto/codec/wire.h"
 
 // Kind 5 is retired.
-enum section { SECTION_AGENT = 1, SECTION_SHARED, SECTION_DYING, SECTION_RUN, SECTION_FILTER = 6 };
+enum section {
+    SECTION_AGENT = 1,
+    SECTION_SHARED,
+    SECTION_DYING,
+    SECTION_RUN,
+    SECTION_FILTER = 6,
+    SECTION_STREAM
+};
 
 // ---- sections: each function both encodes and decodes ----
 
@@ -109,6 +116,67 @@ static void run_section(struct wire *wire, struct processes_run *run)
     wire_bool(wire, &run->has_output_patterns);
 }
 
+static void buffer(struct wire *wire, struct buffer *member)
+{
+    uint32_t size = (uint32_t)member->size;
+    WIRE_NUMBER(wire, size, 4);
+    const struct bytes data = wire->out ? buffer_view(member) : reader_bytes(&wire->reader, size);
+    buffer_add(wire->out ? wire->out : member, data.data, data.size);
+}
+
+static void stream_command(struct wire *wire, struct stream_command *command)
+{
+    bool has_masker = command->masker != NULL;
+    WIRE_BYTES(wire, command->id.b);
+    WIRE_NUMBER(wire, command->pid, 4);
+    WIRE_NUMBER(wire, command->forwarder, 4);
+    for (size_t i = 0; i < 2; i++) {
+        struct stream_command_pipe *from = i ? &command->errors : &command->output;
+        WIRE_NUMBER(wire, command->parent_death.ends[i], 4);
+        WIRE_NUMBER(wire, from->fd, 4);
+        buffer(wire, &from->partial);
+    }
+    WIRE_NUMBER(wire, command->kill_ms, 8);
+    text(wire, command->ending.packed, sizeof command->ending.packed);
+    buffer(wire, &command->lines);
+    WIRE_NUMBER(wire, command->line_count, 4);
+    WIRE_NUMBER(wire, command->too_long_count, 4);
+    WIRE_NUMBER(wire, command->lost_count, 4);
+    buffer(wire, &command->masked.held);
+    WIRE_NUMBER(wire, command->masked.hidden_size, 4);
+    wire_bool(wire, &command->masked.is_in_mark);
+    wire_bool(wire, &has_masker);
+    if (has_masker && wire->out)
+        masker_encode(command->masker, wire->out);
+    else if (has_masker)
+        command->masker = masker_decode(&wire->reader);
+}
+
+static void stream_section(struct wire *wire, struct streams_item *item)
+{
+    uint8_t count = (uint8_t)item->open_count;
+    static_assert(STREAMS_OPEN_COUNT_MAX <= UINT8_MAX, "the count must fit in one byte");
+    text(wire, item->job, sizeof item->job);
+    WIRE_NUMBER(wire, item->incarnation, 8);
+    WIRE_BYTES(wire, item->settings.b);
+    WIRE_NUMBER(wire, item->verified_ms, 8);
+    WIRE_NUMBER(wire, item->rate, 4);
+    WIRE_NUMBER(wire, item->paid_ms, 8);
+    WIRE_NUMBER(wire, item->saved_count, 4);
+    WIRE_BYTES(wire, item->drop_token.b);
+    text(wire, item->drop_reason, sizeof item->drop_reason);
+    WIRE_NUMBER(wire, count, 1);
+    for (size_t i = 0; i < count; i++) {
+        if (!wire->out)
+            *APPEND(item->open, item->open_count, item->open_capacity) = (struct streams_line){0};
+        WIRE_BYTES(wire, item->open[i].token.b);
+        WIRE_NUMBER(wire, item->open[i].wall_ms, 8);
+        wire_bool(wire, &item->open[i].has_started);
+        buffer(wire, &item->open[i].text);
+    }
+    stream_command(wire, &item->command);
+}
+
 // ---- writing ----
 
 // Fills in the size field of the section that starts at `begin`.
@@ -140,6 +208,8 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     ADD_SECTION(wire, SECTION_SHARED, shared_section(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
         ADD_SECTION(wire, SECTION_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
+    for (size_t i = 0; i < state->streams->count; i++)
+        ADD_SECTION(wire, SECTION_STREAM, stream_section(wire, state->streams->items[i]));
     for (size_t i = 0; i < processes->count; i++) {
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
         ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
@@ -183,6 +253,8 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
         read_run(&wire, state->processes);
+    else if (kind == SECTION_STREAM)
+        stream_section(&wire, streams_add(state->streams));
     else if (kind == SECTION_FILTER)
         return read_filter(&wire.reader, state->processes);
     return !wire.failed;
@@ -222,6 +294,12 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
                        *state->requester,
                        state->processes->shared.cleanup.pipe};
     keep_open(own, COUNT_OF(own), is_kept);
+    for (size_t i = 0; i < state->streams->count; i++) {
+        const struct stream_command *command = &state->streams->items[i]->command;
+        keep_open(&command->output.fd, 1, is_kept);
+        keep_open(&command->errors.fd, 1, is_kept);
+        keep_open(command->parent_death.ends, COUNT_OF(command->parent_death.ends), is_kept);
+    }
     for (size_t i = 0; i < state->processes->count; i++) {
         const struct processes_run *run = state->processes->items[i];
         const int ends[] = {run->output, run->errors, run->values_file, run->parent_death.ends[0],

@@ -1,17 +1,18 @@
 // upgrade_state.h - upgrade state: what the runner passes to the new executable in a hot upgrade
 // (hot_upgrade.h).
 //
-// It holds the state that is not on disk: file descriptors, runs, output filters and cgroups. The encoding is
-// a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A new field
-// goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes if it is
-// absent. A new section gets a new kind, which older readers skip. Any other change, including one to
-// proto/local/runner_frame.h or the files in DIR/runner, needs a new format version,
-// and the release that introduces it must still read and write the previous one.
+// It holds the state that is not on disk: file descriptors, runs, output filters, streams and cgroups. The
+// encoding is a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A
+// new field goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes
+// if it is absent. A new section gets a new kind, which older readers skip. Any other change, including one
+// to proto/local/runner_frame.h or the files in DIR/runner, needs a new format version, and the release that
+// introduces it must still read and write the previous one.
 #ifndef NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 #define NODE_RUNNER_UPGRADE_UPGRADE_STATE_H
 
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/exec/supervised_processes.h"
+#include "node/runner/watch/streams.h"
 
 enum {
     UPGRADE_STATE_FORMAT_MIN = 1, // oldest format version that this build reads and writes
@@ -23,6 +24,7 @@ struct upgrade_state { // all borrowed
     int *control;   // listening socket DIR/control
     int *requester; // connection of the client that waits for the upgrade result
     struct processes *processes;
+    struct streams *streams;
 };
 
 // Serializes the upgrade state. No run may be frozen or still starting.

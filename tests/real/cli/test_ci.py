@@ -146,7 +146,8 @@ GOOD = ("every: 5m", "every: [5m, {period: 1h, from: end}]", "retry: 3", "retry:
         "catch_up: 'all:12h'", "time_limit: none", "workers: true", "preemptible: no", "env: {A: 1, B: }", "spread: 3",
         "event: {name: x, from: {role: gw}}", "file: {path: /x, on: [create]}, spread: all", "member: [join, dead]",
         "secrets: {A: b}", "secrets: [A]", "when: {mains: yes, battery: 30}", "rolling: 10%", "keep: {runs: 0}",
-        "at: 2099-01-01T00:00:00Z", "blackout: ['0 8 * * * for 1h', {cron: '@daily', for: 1h}]", "memory_limit: 1G")
+        "at: 2099-01-01T00:00:00Z", "blackout: ['0 8 * * * for 1h', {cron: '@daily', for: 1h}]", "memory_limit: 1G",
+        "restart: always", "stream: date, spread: all")
 BAD = ("evry: 5m", "every: soon", "every: {from: end}", "retry: {times: 1, dealy: 1s}", "retry: 99", "priority: -1", "nice: 0",
        "busy: never", "directory: tmp", "node: 'a b'", "env: [A]", "cron: []", "when: mains", "grace: none", "member: [die]")
 

@@ -11,7 +11,7 @@ import fleet_case
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
-          "secrets", "webhooks")
+          "secrets", "streams", "webhooks")
 # real.ci, real.http, real.workers, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("ci", "http-api", "workers", "at-most-once")
 

@@ -114,6 +114,14 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("runs  at most once, and only if a majority of the voters agrees");
     if (!definition->trigger_count)
         print_line("when  no trigger; start it with `katydid run %s`", name);
+    if (definition_is_service(definition))
+        print_line("when  now, and again whenever it ends; `katydid pause %s` stops it", name);
+    if (definition_find_stream(definition))
+        print_line("when  for each line of the stream, up to %u an hour",
+                   definition_rate(definition, definition_find_stream(definition)));
+    if (definition->script)
+        print_line("runs  a copy of the script (%zu bytes); `katydid set %s --script FILE` updates it",
+                   strlen(definition->script), name);
     print_joins(definition);
     if (definition->rate && !command_line_has(line, "rate"))
         print_line("rate  at most %u runs an hour, to keep up with its upstream jobs (--rate)",
@@ -154,7 +162,8 @@ static void warn_preflight(const struct command_line *line, struct session *sess
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         voter_advice_notice_risk(&session->client);
     else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
-        print_line("note  each side of a network partition runs the job; --at-most-once prevents that");
+        print_line("note  each side of a network partition runs the job%s",
+                   definition_is_service(definition) ? "" : "; --at-most-once prevents that");
     session_notice_problem(session, name);
 }
 

@@ -46,6 +46,7 @@ struct step { // the planned change to one job
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
     // owned: the record to sign, later replaced by the signed record; empty if the job is unchanged
     struct buffer record;
+    bool was_service; // the change stops its run
     struct active_runs active;
     struct active_join join;
 };
@@ -170,6 +171,7 @@ static int plan_job(void *context, const struct job_view *view)
     step->wanted = job;
     if (kind == STEP_CHANGED)
         step->join = active_runs_find_join(&plan->session.client, base, definition);
+    step->was_service = base && definition_is_service(base);
     if (!is_same)
         draft_step(&plan->session, step, view);
     return COMMAND_DONE;
@@ -215,6 +217,7 @@ static int plan_removal(void *context, const struct job_view *view)
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
+    step->was_service = definition_is_service(definition);
     draft_removal(&plan->session, step, definition);
     return COMMAND_DONE;
 }
@@ -227,12 +230,14 @@ static struct hash hash_work(const struct definition *definition)
                               .trigger_count = definition->trigger_count,
                               .argv = definition->argv,
                               .argument_count = definition->argument_count,
+                              .script = definition->script,
                               .shell = definition->shell};
     memcpy(work.user, definition->user, sizeof work.user);
     memcpy(work.node, definition->node, sizeof work.node);
     for (size_t i = 0; i < work.trigger_count; i++) {
         triggers[i].kind = definition->triggers[i].kind;
         triggers[i].period_ms = definition->triggers[i].period_ms;
+        triggers[i].command = definition->triggers[i].command;
         triggers[i].expression = definition->triggers[i].expression;
     }
     return definition_content(&work);
@@ -446,7 +451,7 @@ static size_t fetch_active(struct plan *plan)
 {
     size_t count = 0;
     for (struct step *step = plan->steps; step < plan->steps + plan->count; step++)
-        if (may_have_runs(step) && count++ < ACTIVE_CHECK_MAX)
+        if (may_have_runs(step) && !step->was_service && count++ < ACTIVE_CHECK_MAX)
             step->active = active_runs_fetch(&plan->session.client, step->job);
     return count - MIN_OF(count, (size_t)ACTIVE_CHECK_MAX);
 }

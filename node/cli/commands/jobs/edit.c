@@ -159,7 +159,8 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     if (!definition->trigger_count && editing->base.definition->trigger_count)
         print_notice("%s has no trigger any more; only `katydid run` starts it",
                      name_short_job(editing->view->job));
-    active_runs_notice(&active, editing->view->job, ACTIVE_RUNS_EDITED);
+    if (!definition_is_service(editing->base.definition))
+        active_runs_notice(&active, editing->view->job, ACTIVE_RUNS_EDITED);
     active_runs_notice_retries(&active, editing->view->job, ACTIVE_RUNS_EDITED);
     active_runs_notice_join(&join, editing->view->job);
     warn_preflight(editing, definition);

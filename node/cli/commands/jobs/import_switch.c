@@ -24,6 +24,8 @@ struct search {
 
 static const char *command_of(const struct definition *definition)
 {
+    if (definition->script)
+        return definition->script;
     return definition->shell ? definition->shell : definition->argv[definition->argument_count - 1];
 }
 

@@ -14,7 +14,8 @@
 #include "node/cli/output/typed_time_parser.h"
 #include "node/os/clock.h"
 
-struct dropped { // the waiting work that the removal of a job drops
+struct dropped {     // the waiting work that the removal of a job drops
+    bool is_service; // the removal also stops its run
     struct active_runs runs;
     struct active_join join;
 };
@@ -193,6 +194,7 @@ static int remove_job(struct change *change)
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
     struct dropped *dropped = APPEND(change->dropped, change->dropped_count, change->dropped_capacity);
+    dropped->is_service = definition_is_service(definition);
     dropped->runs = active_runs_fetch(&session->client, session->view.job);
     dropped->join = active_runs_find_join(&session->client, definition, NULL);
     add_result(change, sign_removal(&session->signer, &removal, session_add(session)));
@@ -210,7 +212,8 @@ int commands_rm(const struct command_line *line)
         const char *job = change.names.list[i];
         // Ask again after the removal, so that a run which is just starting is included.
         const struct active_runs active = active_runs_fetch(&change.session.client, job);
-        active_runs_notice(&active, job, ACTIVE_RUNS_REMOVED);
+        if (!change.dropped[i].is_service)
+            active_runs_notice(&active, job, ACTIVE_RUNS_REMOVED);
         active_runs_notice_retries(&change.dropped[i].runs, job, ACTIVE_RUNS_REMOVED);
         active_runs_notice_join(&change.dropped[i].join, job);
         if (has_graph)

@@ -344,6 +344,8 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
         return print_failure("the event of that run of %s is not stored; "
                              "use `katydid run %s --data DATA`, or `katydid emit` for all jobs of the event",
                              job, job);
+    if (trigger && trigger->kind == DEFINITION_STREAM)
+        return print_failure("the lines of a stream are not stored; use `katydid run %s --data LINE`", job);
     if (trigger && trigger->kind == DEFINITION_MEMBER)
         return print_failure(
             "the member change of that run of %s is not stored; `katydid why %s` shows it, and "

@@ -13,7 +13,8 @@ const struct job *local_cause_find_origin(const struct jobs *jobs, const struct 
     const struct definition_trigger *triggers = trigger;
     for (size_t trigger_count = 1, next = 0;; next++) {
         for (const struct definition_trigger *each = triggers; each < triggers + trigger_count; each++) {
-            if (next && (each->kind == DEFINITION_FILE || each->kind == DEFINITION_BOOT))
+            if (next && (each->kind == DEFINITION_FILE || each->kind == DEFINITION_STREAM ||
+                         each->kind == DEFINITION_BOOT))
                 return upstream[next - 1];
             for (size_t i = 0; each->kind == DEFINITION_AFTER && i < each->job_count; i++) {
                 const struct job *job = jobs_find(jobs, each->jobs[i]);

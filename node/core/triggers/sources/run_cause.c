@@ -129,6 +129,7 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
     case DEFINITION_AFTER:
         return FRAME_UPSTREAM;
     case DEFINITION_FILE:
+    case DEFINITION_STREAM:
         return FRAME_FILE;
     case DEFINITION_EVERY:
         return FRAME_SCHEDULED;
@@ -210,7 +211,8 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
         return NULL;
     enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
-                             kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
+                             kind == DEFINITION_STREAM || kind == DEFINITION_MEMBER ||
+                             kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
 }
 
@@ -226,6 +228,8 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
         return member_events_explain(sources, &key->cause);
     case DEFINITION_FILE:
         return reason_make(REASON_BY_FILE);
+    case DEFINITION_STREAM:
+        return reason_make(REASON_BY_STREAM);
     case DEFINITION_EVERY:
         return reason_make(REASON_BY_FILL_IN);
     case DEFINITION_AFTER:

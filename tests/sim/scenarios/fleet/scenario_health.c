@@ -130,6 +130,99 @@ static const char *alerts(const struct sim *sim)
     return letters;
 }
 
+// --- services ---
+
+static const struct definition_trigger ALWAYS = {
+    .kind = DEFINITION_EVERY, .period_ms = 1000, .from_end = true, .restarts = true};
+
+static void define_service(struct sim *sim, const char *duration, const char *exit_code)
+{
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "bridge",
+                                                     .waits = &ALWAYS,
+                                                     .expect_within_ms = MINUTES(5),
+                                                     .every_ms = 1000,
+                                                     .from_end = true,
+                                                     .not_node = "n1",
+                                                     .work = {duration, exit_code}});
+}
+
+// Asserts that the service is healthy and runs on exactly one node, and returns that node's index.
+static size_t assert_service_up(struct sim *sim)
+{
+    size_t count = 0, node = 0;
+    assert_string_equal(sim->failure, "");
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        if (strcmp(start->job, "main/bridge") == 0 && !start->ended_ms && !start->is_lost) {
+            count++;
+            node = start->node;
+        }
+    }
+    assert_int_equal(count, 1);
+    assert_health(sim, "bridge", HEALTH_OK, 0);
+    return node;
+}
+
+static void service_backs_off_and_alerts_once_for_a_crash_loop(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, NULL);
+    define_service(sim, "for=100", "exit=1");
+    sim_run(sim, SECONDS(15 * 60 + 30));
+    assert_int_equal(scenario_starts(sim, "bridge"), 7 + 14); // after 1, 1, 2, 4 ... 32 s, then every minute
+    assert_health(sim, "bridge", HEALTH_PROBLEM, REASON_SERVICE_CRASH_LOOP);
+    assert_string_equal(alerts(sim), "F");
+    define_service(sim, "for=999000000", NULL);
+    sim_run(sim, SECONDS(5));
+    assert_service_up(sim);
+    sim_run(sim, MINUTES(15));
+    assert_string_equal(alerts(sim), "FR");
+    scenario_end(sim);
+}
+
+static void service_has_no_time_limit_and_is_never_overdue(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, NULL);
+    define_service(sim, "for=999000000", NULL);
+    sim_run(sim, MINUTES(12));
+    assert_service_up(sim);
+    assert_int_equal(definition_time_limit_ms(&(struct definition){.triggers = &ALWAYS, .trigger_count = 1}),
+                     DEFINITION_TIME_LIMIT_MS_NONE);
+    assert_int_equal(scenario_starts(sim, "bridge"), 1);
+    assert_string_equal(alerts(sim), "");
+    scenario_delete(sim->nodes[1], "bridge");
+    sim_node_kill_network(sim->nodes[1]);
+    sim_run(sim, SECONDS(30));
+    assert_true(sim->check->starts[0].ended_ms);
+    scenario_end(sim);
+}
+
+static void service_fails_over_and_runs_once_after_a_partition(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 2; round++) {
+        struct sim *sim = begin(5, NULL);
+        define_service(sim, "for=999000000", NULL);
+        sim_run(sim, MINUTES(12));
+        const size_t first = assert_service_up(sim);
+        if (round)
+            sim_net_isolate(sim, first);
+        else
+            sim_node_power_cut(sim->nodes[first]);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "bridge"), 2);
+        if (round)
+            sim_net_heal_all(sim);
+        else
+            sim_node_switch_on(sim->nodes[first]);
+        sim_run(sim, MINUTES(3));
+        assert_service_up(sim);
+        assert_int_equal(scenario_starts(sim, "bridge"), 2);
+        scenario_end(sim);
+    }
+}
+
 // --- overdue jobs ---
 
 static void job_behind_a_held_slot_is_overdue_until_it_runs(void **state)
@@ -558,6 +651,9 @@ int main(void)
         cmocka_unit_test(join_whose_other_upstream_never_runs_is_overdue),
         cmocka_unit_test(replicas_report_an_owner_that_does_nothing),
         cmocka_unit_test(pending_retry_is_shown_and_is_no_failure),
+        cmocka_unit_test(service_backs_off_and_alerts_once_for_a_crash_loop),
+        cmocka_unit_test(service_has_no_time_limit_and_is_never_overdue),
+        cmocka_unit_test(service_fails_over_and_runs_once_after_a_partition),
         cmocka_unit_test(dropped_reports_are_in_status),
         cmocka_unit_test(skipped_run_does_not_hide_a_failure),
         cmocka_unit_test(healthy_fleet_stays_quiet_through_restarts_pauses_and_blackouts),

@@ -339,6 +339,17 @@ static void unmatched_or_forged_membership_event_is_denied(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
+// --- streams ---
+
+static void line_that_the_runner_did_not_read_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition_trigger trigger = {.kind = DEFINITION_STREAM, .command = "sleep 999"};
+    struct frame_start start = define_event(runner, &trigger);
+    start.cause_record = (struct hash){{1}};
+    support_attack_denied(runner, &start, 4, "the line for this run");
+}
+
 // --- alerts ---
 
 static void invalid_or_repeated_alert_is_denied(void **state)
@@ -442,6 +453,7 @@ int main(int argc, char **argv)
         TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(unmatched_or_forged_membership_event_is_denied),
+        TEST(line_that_the_runner_did_not_read_is_denied),
         TEST(invalid_or_repeated_alert_is_denied),
         TEST(replaced_definition_starts_only_for_an_earlier_boot_or_node_event),
         TEST(forgeable_cause_starts_a_replaced_definition_for_a_day),

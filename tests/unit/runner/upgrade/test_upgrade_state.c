@@ -35,14 +35,15 @@ struct world {
     struct agent_dir dir;
     int control, requester;
     struct processes processes;
+    struct streams streams;
     struct upgrade_state upgrade;
 };
 
 static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
-    world->upgrade =
-        (struct upgrade_state){&world->dir, &world->control, &world->requester, &world->processes};
+    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->requester,
+                                            &world->processes, &world->streams};
     return world;
 }
 

@@ -1,0 +1,73 @@
+#include "node/core/job/services.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/record/definition.h"
+
+enum { DOUBLING_COUNT_MAX = 8 };
+
+// Returns the wall time of the last edit or resume, or 0 if a clock that was far ahead signed it.
+static int64_t changed_ms(const struct jobs *jobs, const struct job *job)
+{
+    const int64_t at_ms = MAX_OF(stamp_wall_ms(jobs_definition(jobs, job)->stamp), jobs_resumed_ms(job));
+    return at_ms <= jobs->self->wall_ms + SERVICES_DELAY_MS_MAX ? at_ms : 0;
+}
+
+static enum ledger_status status_of(const struct jobs *jobs, const struct job *job,
+                                    const struct attempts_row *due)
+{
+    return run_task_of_attempts(jobs_definition(jobs, job), due).status;
+}
+
+// Counts the latest runs that ended early, back to a stable or cancelled run, an edit or a resume.
+static unsigned count_short_runs(const struct jobs *jobs, const struct job *job)
+{
+    const int64_t since_ms = changed_ms(jobs, job);
+    unsigned count = 0;
+    for (size_t i = job->attempts.count; i-- > 0 && count < DOUBLING_COUNT_MAX;) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const enum ledger_status status = status_of(jobs, job, due);
+        const int64_t end_ms = status == LEDGER_OPEN ? jobs->self->wall_ms : due->settled_ms;
+        if (due->key.due_ms <= since_ms || status == LEDGER_CANCELLED ||
+            end_ms - MAX_OF(due->key.due_ms, attempts_first_claimed_ms(due)) >= SERVICES_STABLE_MS)
+            break;
+        count += status != LEDGER_OPEN;
+    }
+    return count;
+}
+
+int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int64_t end_ms)
+{
+    const int64_t delay_ms = (LIMIT_PERIOD_MS_MIN << count_short_runs(jobs, job)) / 2;
+    // A due time before an edit would start the replaced version.
+    return MAX_OF(end_ms + MIN_OF(delay_ms, (int64_t)SERVICES_DELAY_MS_MAX), changed_ms(jobs, job) + 1);
+}
+
+bool services_is_crash_looping(const struct jobs *jobs, const struct job *job)
+{
+    return job->spec.is_service && !job->spec.is_paused &&
+           count_short_runs(jobs, job) >= SERVICES_CRASH_LOOP_COUNT;
+}
+
+int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
+{
+    if (!job->spec.is_service || !job->attempts.count || services_is_crash_looping(jobs, job))
+        return 0;
+    const struct attempts_row *last = &job->attempts.items[job->attempts.count - 1];
+    return status_of(jobs, job, last) == LEDGER_OPEN ? last->key.due_ms : 0;
+}
+
+bool services_is_superseded(const struct job *job, const struct attempts_key *key, const struct run_id *run)
+{
+    for (size_t i = job->attempts.count; key->due_ms && i-- > 0;) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->key.due_ms < key->due_ms || attempts_key_compare_series(&due->key, key) != 0)
+            continue;
+        const struct attempt *open = attempts_open_attempt(due);
+        return due->key.due_ms > key->due_ms || due->skip != LEDGER_OPEN ||
+               (open && !run_id_equal(&open->run, run));
+    }
+    return false;
+}

@@ -1,0 +1,32 @@
+// services.h - services: jobs with `restart: always`, whose command is kept running.
+//
+// A service is a fixed-delay job (fixed_delay.h), so each start is an ordinary run, with its claim, output
+// and failover. The delay doubles with each short run in a row. That count is derived from the attempt table,
+// so a new owner continues it. A run never ends by itself, so its executor stops it when it is no longer
+// wanted (scheduler/exit_policy.h).
+#ifndef NODE_CORE_JOB_SERVICES_H
+#define NODE_CORE_JOB_SERVICES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct attempts_key;
+struct job;
+struct jobs;
+struct run_id;
+
+enum {
+    SERVICES_STABLE_MS = 60 * 1000, // a run that lasts this long resets the backoff and ends a crash loop
+    SERVICES_DELAY_MS_MAX = 60 * 1000,
+    SERVICES_CRASH_LOOP_COUNT = 3, // short runs in a row
+};
+
+// Returns the earliest wall time at which to start the service whose last run ended at `end_ms`.
+int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int64_t end_ms);
+bool services_is_crash_looping(const struct jobs *jobs, const struct job *job);
+// Returns the due time of the current run, or 0 if there is none or the service is in a crash loop.
+int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job);
+// Returns true if the owner has given up on this run or claimed a newer one, as it does during a partition.
+bool services_is_superseded(const struct job *job, const struct attempts_key *key, const struct run_id *run);
+
+#endif

@@ -1,0 +1,118 @@
+// runner_streams.c - authorizes stream commands by runner rules 1 to 3, and starts and stops them
+// accordingly.
+#include <string.h>
+
+#include "node/os/clock.h"
+#include "node/runner/loop/runner_state.h"
+
+// How long a command keeps running while the network process does not supply its definition
+enum { UNVERIFIED_MS = 60 * 1000 };
+
+// Hashes the settings that the stream command runs with. An edit of any other leaves it running.
+static struct hash hash_settings(const struct definition *definition, const char *command)
+{
+    struct definition settings = {.shell = command,
+                                  .directory = definition->directory,
+                                  .environment = definition->environment,
+                                  .environment_count = definition->environment_count,
+                                  .env_file = definition->env_file,
+                                  .secrets = definition->secrets,
+                                  .secret_count = definition->secret_count,
+                                  .privileges = definition->privileges};
+    memcpy(settings.user, definition->user, sizeof settings.user);
+    return definition_content(&settings);
+}
+
+static void spawn_command(struct runner *runner, struct streams_item *item, const struct check *check,
+                          const char *command)
+{
+    const char *argv[] = {"/bin/sh", "-c", command, NULL};
+    struct environment_run run = {.job = item->job,
+                                  .due_ms = check->context->wall_ms,
+                                  .attempt = 1,
+                                  .node = check->self->name,
+                                  .cause = "stream"};
+    CLEANUP(environment_deinit) struct environment environment = {0};
+    clock_entropy(run.run.b, sizeof run.run.b);
+    environment_init(&environment, &check->definition, &check->user, &run);
+    // The cast is safe, because exec does not modify the strings.
+    const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
+                                          .environment = environment.entries,
+                                          .path = environment_find(&environment, "PATH"),
+                                          .account = &check->user,
+                                          .directory = check->definition.directory,
+                                          .env_file = check->env_file,
+                                          .secrets = check->secrets,
+                                          .limits.may_gain =
+                                              check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    stream_command_start(&item->command, runner->spawn_pool, &run.run, &request);
+}
+
+// Keeps the command of an authorized job running. Returns 0, CHECK_DENIED or CHECK_NEED.
+static int enable(struct runner *runner, struct streams_item *item, struct check *check,
+                  const struct definition_trigger *trigger)
+{
+    const struct hash settings = hash_settings(&check->definition, trigger->command);
+    if (!hash_equal(&settings, &item->settings)) {
+        stream_command_stop(&item->command);
+        item->too_long_until_ms = 0;
+    }
+    item->settings = settings;
+    item->verified_ms = check->context->now_ms;
+    if (check->user_error && !check->is_user_pending)
+        return check_deny(check, check->user_error, check->user.name);
+    streams_enable(item, definition_rate(&check->definition, trigger));
+    if (check->user_error || !stream_command_is_due(&item->command, check->context->now_ms))
+        return 0;
+    if (streams_count_running(&runner->streams) >= STREAMS_COUNT_MAX)
+        return check_deny(check, REASON_STREAM_TOO_MANY, STREAMS_COUNT_MAX);
+    const int outcome = check_secrets(check);
+    if (outcome == 0)
+        spawn_command(runner, item, check, trigger->command);
+    return outcome;
+}
+
+static void authorize(struct runner *runner, struct streams_item *item)
+{
+    struct check check;
+    struct check_context context = runner_context(runner);
+    const struct frame_start start = {.definition = item->definition};
+    context.allows_pause = true; // an edit during the pause may remove the stream
+    int outcome = check_eligibility(&check, &context, &start);
+    const struct definition_trigger *trigger = definition_find_stream(&check.definition);
+    if (trigger)
+        item->trigger = (uint16_t)(trigger - check.definition.triggers);
+    if (outcome == 0 && trigger && !check.is_paused)
+        outcome = enable(runner, item, &check, trigger);
+    if (outcome == CHECK_NEED) {
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = check.needed});
+        if (context.now_ms - item->verified_ms > UNVERIFIED_MS)
+            streams_disable(item, STREAMS_HELD, "");
+    } else if (!trigger || check_is_placed_elsewhere(&check, outcome)) {
+        streams_disable(item, STREAMS_REMOVED, "");
+    } else if (outcome != 0 || check.is_paused) {
+        streams_disable(item, STREAMS_HELD, check.reason.packed);
+    }
+    check_deinit(&check);
+}
+
+void runner_update_streams(struct runner *runner, uint64_t now_ms)
+{
+    for (size_t i = 0; i < runner->streams.count; i++) {
+        struct streams_item *item = runner->streams.items[i];
+        char namespace_name[NAME_SIZE], name[NAME_SIZE];
+        const struct rollback_entry *latest =
+            name_split_job(item->job, namespace_name, name)
+                ? rollback_find(&runner->verified.rollback, namespace_name, name)
+                : NULL;
+        if (!latest || rollback_incarnation(latest) > item->incarnation) {
+            streams_disable(item, STREAMS_DELETED, "");
+        } else if (runner->is_stopping || latest->definition.incarnation != item->incarnation) {
+            streams_disable(item, STREAMS_HELD, "");
+        } else {
+            item->definition = latest->definition.by.id;
+            authorize(runner, item);
+        }
+    }
+    streams_tick(&runner->streams, now_ms);
+}

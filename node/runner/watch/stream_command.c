@@ -1,0 +1,307 @@
+#include "node/runner/watch/stream_command.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/os/process_log.h"
+#include "node/runner/exec/output_forwarder.h"
+
+enum {
+    START_MS = 10 * 1000, // a command that has not reached exec after this long is killed
+    GRACE_MS = 5 * 1000,
+    STABLE_MS = 10 * 1000, // a command that runs this long resets the backoff
+    DELAY_MS_MAX = 30 * 1000,
+    LOG_PERIOD_MS = 60 * 1000,
+    LOG_COUNT_MAX = 60,
+    TICK_SIZE_MAX =
+        1024 * 1024, // bytes per pipe and tick, so that endless output cannot keep the runner busy
+};
+
+void stream_command_init(struct stream_command *command, const char *job, int ready)
+{
+    *command = (struct stream_command){.job = job, .ready = ready, .output.fd = -1, .errors.fd = -1};
+}
+
+static bool has_process(const struct stream_command *command)
+{
+    return command->starting || command->pid || command->forwarder;
+}
+
+bool stream_command_is_active(const struct stream_command *command)
+{
+    return has_process(command) || command->output.fd >= 0 || command->errors.fd >= 0;
+}
+
+bool stream_command_is_due(const struct stream_command *command, uint64_t now_ms)
+{
+    return !stream_command_is_active(command) && now_ms >= command->restart_ms;
+}
+
+// --- output ---
+
+static void log_error(struct stream_command *command, struct bytes line)
+{
+    const size_t size = MIN_OF(line.size, sizeof command->last_error - 1);
+    for (size_t i = 0; i < size; i++)
+        command->last_error[i] = (char)(line.data[i] < ' ' || line.data[i] > '~' ? '?' : line.data[i]);
+    command->last_error[size] = '\0';
+    if (++command->logged_count <= LOG_COUNT_MAX)
+        process_log(EFFECT_INFO, "stream of %s: %.*s", command->job, (int)line.size, (const char *)line.data);
+    else if (command->logged_count == LOG_COUNT_MAX + 1)
+        process_log(EFFECT_WARNING, "stream of %s: omitting standard error for up to a minute", command->job);
+}
+
+static void end_line(struct stream_command *command, struct stream_command_pipe *from)
+{
+    struct bytes line = buffer_view(&from->partial);
+    line.size -= line.size && line.data[line.size - 1] == '\r';
+    if (from == &command->errors && line.size) {
+        log_error(command, line);
+    } else if (from == &command->output && line.size <= STREAM_COMMAND_LINE_SIZE_MAX) {
+        buffer_add(&command->lines, line.data, line.size);
+        buffer_add_u8(&command->lines, '\n');
+        command->line_count++;
+    }
+    buffer_clear(&from->partial);
+}
+
+static void split(struct stream_command *command, struct stream_command_pipe *from, struct bytes data)
+{
+    for (size_t i = 0; i < data.size; i++) {
+        if (data.data[i] == '\n') {
+            end_line(command, from);
+        } else if (from->partial.size < STREAM_COMMAND_LINE_SIZE_MAX) {
+            buffer_add_u8(&from->partial, data.data[i]);
+        } else if (from->partial.size ==
+                   STREAM_COMMAND_LINE_SIZE_MAX) { // count it now, since it may never end
+            buffer_add_text(&from->partial, "...");
+            command->too_long_count += from == &command->output;
+        }
+    }
+}
+
+// Handles the next bytes from a pipe, or its end if `data` is empty.
+static void receive(struct stream_command *command, struct stream_command_pipe *from, struct bytes data)
+{
+    CLEANUP(buffer_deinit) struct buffer masked = {0};
+    if (from == &command->errors && command->masker) {
+        masker_feed(command->masker, &command->masked, data, !data.size, &masked);
+        data = buffer_view(&masked);
+    }
+    split(command, from, data);
+}
+
+static void set_polled(const struct stream_command *command, struct stream_command_pipe *from, bool is_polled)
+{
+    if (from->is_polled != is_polled && epoll_ctl(command->ready, is_polled ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
+                                                  from->fd, &(struct epoll_event){.events = EPOLLIN}) == 0)
+        from->is_polled = is_polled;
+}
+
+static void close_pipe(const struct stream_command *command, struct stream_command_pipe *from)
+{
+    set_polled(command, from, false);
+    file_close_fd(&from->fd);
+}
+
+static bool wants_input(const struct stream_command *command, const struct stream_command_pipe *from)
+{
+    return from->fd >= 0 && from->read_bytes < TICK_SIZE_MAX &&
+           (from == &command->errors || command->lines.size < STREAM_COMMAND_BUFFER_SIZE);
+}
+
+static void read_pipe(struct stream_command *command, struct stream_command_pipe *from)
+{
+    uint8_t data[16 * 1024];
+    while (wants_input(command, from)) {
+        const ssize_t size = read(from->fd, data, sizeof data);
+        if (size < 0 && has_process(command)) // afterwards, only a leftover process can hold the pipe open
+            break;
+        receive(command, from, bytes_of(data, size > 0 ? (size_t)size : 0));
+        if (size > 0)
+            from->read_bytes += (size_t)size;
+        else
+            close_pipe(command, from);
+    }
+    set_polled(command, from, wants_input(command, from));
+}
+
+// Handles the last output of a command that has ended. A line without a newline counts only after a
+// successful exit, because it may otherwise be cut off.
+static void finish(struct stream_command *command)
+{
+    const char *ending = command->ending.packed;
+    const size_t size = command->output.partial.size;
+    if (size && !command->kill_ms && reason_code(ending) == REASON_EXIT &&
+        !reason_number(ending, "exit_code"))
+        end_line(command, &command->output);
+    else
+        command->lost_count += size && size <= STREAM_COMMAND_LINE_SIZE_MAX;
+    buffer_clear(&command->output.partial);
+    end_line(command, &command->errors);
+    masker_free(command->masker);
+    command->masker = NULL;
+    if (command->exit_count > 1)
+        reason_copy(command->problem, sizeof command->problem,
+                    reason_make(REASON_STREAM_EXITS, ending, command->last_error).packed);
+    command->ending.packed[0] = command->last_error[0] = '\0';
+}
+
+void stream_command_read(struct stream_command *command)
+{
+    read_pipe(command, &command->output);
+    read_pipe(command, &command->errors);
+    if (command->ending.packed[0] && !stream_command_is_active(command))
+        finish(command);
+}
+
+void stream_command_pop(struct stream_command *command, struct buffer *out)
+{
+    const uint8_t *end = memchr(command->lines.data, '\n', command->lines.size);
+    assert(end);
+    const size_t size = (size_t)(end - command->lines.data);
+    buffer_add(out, command->lines.data, size);
+    buffer_drop_front(&command->lines, size + 1);
+    if (!--command->line_count)
+        buffer_deinit(&command->lines);
+}
+
+void stream_command_discard(struct stream_command *command)
+{
+    do {
+        command->lost_count += command->line_count;
+        command->line_count = 0;
+        buffer_deinit(&command->lines);
+        stream_command_read(command);
+    } while (command->line_count);
+}
+
+// --- the process ---
+
+static void record_end(struct stream_command *command, struct reason ending)
+{
+    command->pid = 0;
+    command->ending = ending;
+    parent_death_close(&command->parent_death);
+    if (command->forwarder)
+        output_forwarder_end(command->forwarder);
+    if (!command->kill_ms) {
+        const unsigned delay_ms = MIN_OF(1000U << MIN_OF(command->exit_count, 5U), (unsigned)DELAY_MS_MAX);
+        command->exit_count++;
+        command->restart_ms = clock_now_ms() + delay_ms;
+        process_log(EFFECT_INFO, "stream of %s ended (%s); restarting it in %u s", command->job,
+                    reason_text(ending.packed).text, delay_ms / 1000);
+    }
+    stream_command_read(command);
+}
+
+void stream_command_start(struct stream_command *command, struct spawn_pool *pool, const struct run_id *id,
+                          const struct spawn_request *request)
+{
+    const struct output_forwarder_options options = {.user = request->account->user};
+    struct bytes values[COUNT_OF(request->secrets.items)] = {0};
+    struct spawn_pipes pipes;
+    command->id = *id;
+    command->started_ms = clock_now_ms();
+    command->kill_ms = 0;
+    if (!parent_death_open(&command->parent_death) ||
+        !output_forwarder_open_pipes(&options, &pipes, &command->forwarder)) {
+        record_end(command, reason_make(REASON_START_ERROR, strerror(errno)));
+        return;
+    }
+    for (size_t i = 0; i < request->secrets.count; i++)
+        values[i] = bytes_of(request->secrets.items[i].value, request->secrets.items[i].size);
+    command->masker = request->secrets.count ? masker_new(values, request->secrets.count) : NULL;
+    command->output.fd = pipes.output[0];
+    command->errors.fd = pipes.errors[0];
+    pipes.parent_death = command->parent_death;
+    command->starting = spawn_pool_add(pool, id, request, &pipes);
+    spawn_pool_await(command->starting);
+}
+
+void stream_command_spawned(struct stream_command *command, const struct spawn_pool_result *done)
+{
+    command->starting = NULL;
+    if (!done->is_started) {
+        record_end(command, done->reason.packed[0] ? done->reason
+                                                   : reason_make(REASON_START_ERROR, strerror(ECANCELED)));
+        return;
+    }
+    command->pid = done->pid;
+    // Let the whole process group die with the runner. No journal entry would lead the next runner to it.
+    for (size_t i = 0; command->parent_death.ends[0] && i < COUNT_OF(command->parent_death.ends); i++)
+        (void)fcntl(command->parent_death.ends[i], F_SETOWN, -command->pid);
+}
+
+static void send_signal(const struct stream_command *command, int number)
+{
+    if (command->starting)
+        spawn_pool_cancel(command->starting);
+    else if (command->pid)
+        kill(-command->pid, number);
+}
+
+void stream_command_stop(struct stream_command *command)
+{
+    command->restart_ms = command->exit_count = 0;
+    command->problem[0] = '\0';
+    if (command->kill_ms)
+        return;
+    command->kill_ms = clock_now_ms() + GRACE_MS;
+    send_signal(command, SIGTERM);
+}
+
+bool stream_command_reap(struct stream_command *command, pid_t pid)
+{
+    int status = 0;
+    if (pid != command->pid && pid != command->forwarder)
+        return false;
+    send_signal(command, SIGKILL); // before reaping the leader, while the group id cannot be reused
+    (void)waitpid(pid, &status, 0);
+    if (pid == command->forwarder) {
+        command->forwarder = 0;
+        stream_command_read(command);
+    } else {
+        record_end(command, WIFSIGNALED(status)
+                                ? reason_make(REASON_SIGNAL, WTERMSIG(status), strsignal(WTERMSIG(status)))
+                                : reason_make(REASON_EXIT, WEXITSTATUS(status), ""));
+    }
+    return true;
+}
+
+void stream_command_tick(struct stream_command *command, uint64_t now_ms)
+{
+    if ((command->kill_ms && now_ms >= command->kill_ms) ||
+        (command->starting && now_ms >= command->started_ms + START_MS))
+        send_signal(command, SIGKILL);
+    if (command->pid && now_ms >= command->started_ms + STABLE_MS) {
+        command->exit_count = 0;
+        command->problem[0] = '\0';
+    }
+    if (now_ms >= command->log_reset_ms) {
+        command->log_reset_ms = now_ms + LOG_PERIOD_MS;
+        command->logged_count = 0;
+    }
+    command->output.read_bytes = command->errors.read_bytes = 0;
+    stream_command_read(command);
+}
+
+void stream_command_deinit(struct stream_command *command)
+{
+    send_signal(command, SIGKILL);
+    parent_death_close(&command->parent_death);
+    close_pipe(command, &command->output);
+    close_pipe(command, &command->errors);
+    masker_free(command->masker);
+    masker_deinit_stream(&command->masked);
+    buffer_deinit(&command->output.partial);
+    buffer_deinit(&command->errors.partial);
+    buffer_deinit(&command->lines);
+}

@@ -1,0 +1,69 @@
+// stream_command.h - supervises the command of a stream trigger, and splits its output into lines.
+//
+// The runner stops reading while STREAM_COMMAND_BUFFER_SIZE bytes wait, so a fast command blocks instead of
+// losing lines. Standard error is masked and goes to the process log. A command that ends is due again after
+// an exponential backoff, once all its output has been read.
+#ifndef NODE_RUNNER_WATCH_STREAM_COMMAND_H
+#define NODE_RUNNER_WATCH_STREAM_COMMAND_H
+
+#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/masking/masker.h"
+
+enum {
+    STREAM_COMMAND_LINE_SIZE_MAX = LIMIT_EVENT_DATA_SIZE_MAX,
+    STREAM_COMMAND_BUFFER_SIZE = 256 * 1024,
+};
+
+struct stream_command_pipe {
+    int fd; // owned; the read end, or -1
+    bool is_polled;
+    size_t read_bytes;     // since the last tick
+    struct buffer partial; // owned; the unfinished line, cut off once it is too long
+};
+
+struct stream_command {
+    const char *job;                  // borrowed; the name for the log
+    int ready;                        // borrowed; the epoll descriptor that watches the pipes
+    struct run_id id;                 // random; the command's KATYDID_RUN
+    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL
+    pid_t pid, forwarder;             // 0 if there is no such process
+    struct parent_death parent_death;
+    struct stream_command_pipe output, errors;
+    struct masker *masker; // owned; NULL if the job has no secrets
+    struct masker_stream masked;
+
+    uint64_t started_ms, restart_ms;
+    uint64_t kill_ms;                   // when to send SIGKILL; 0 unless the latest command was told to stop
+    uint32_t exit_count;                // early exits in a row
+    struct reason ending;               // how the latest command ended
+    char last_error[FRAME_REASON_SIZE]; // its last line on standard error
+    char problem[FRAME_REASON_SIZE];    // packed reason if the command keeps ending, otherwise ""
+    uint64_t log_reset_ms;
+    uint32_t logged_count; // lines of standard error in the current minute
+
+    struct buffer lines; // owned; the complete lines, each with its newline
+    uint32_t line_count;
+    uint32_t too_long_count, lost_count; // dropped lines; the caller resets these counts
+};
+
+void stream_command_init(struct stream_command *command, const char *job, int ready);
+void stream_command_deinit(struct stream_command *command); // kills the command
+// Returns true until the command has ended and its pipes are closed.
+bool stream_command_is_active(const struct stream_command *command);
+bool stream_command_is_due(const struct stream_command *command, uint64_t now_ms);
+// Starts a command that is due. Pass the pool's result for `id` to stream_command_spawned().
+void stream_command_start(struct stream_command *command, struct spawn_pool *pool, const struct run_id *id,
+                          const struct spawn_request *request);
+void stream_command_spawned(struct stream_command *command, const struct spawn_pool_result *done);
+// Sends SIGTERM, and SIGKILL five seconds later. Resets the backoff.
+void stream_command_stop(struct stream_command *command);
+// Reaps the exited child `pid`. Returns false if it is neither the command nor its forwarder.
+bool stream_command_reap(struct stream_command *command, pid_t pid);
+void stream_command_read(struct stream_command *command);                  // never blocks
+void stream_command_tick(struct stream_command *command, uint64_t now_ms); // call once a second
+// Moves the oldest line, without its newline, into `out`. There must be one.
+void stream_command_pop(struct stream_command *command, struct buffer *out);
+// Counts the waiting lines as lost, including those that are still in the pipe.
+void stream_command_discard(struct stream_command *command);
+
+#endif

@@ -1,0 +1,79 @@
+# test_scripts.py - scripts that are stored in their job: running, round trips, job files, policy and bad input.
+import os
+import pathlib
+import sys
+
+import fleet
+import fleet_case
+
+USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
+PRINTS_ITSELF = '#!/bin/cat\n\n# a: "b" \\ é \n\tif x:\n    y\n  \n---\nend'
+
+
+class Scripts(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.node.start("--policy", self.write("policy", "deny command /bin/sh -c *forbidden*\n"))
+
+    def write(self, name, text):
+        pathlib.Path(self.fleet.path(name)).write_bytes(text.encode())
+        os.chmod(self.fleet.path(name), 0o600)
+        return self.fleet.path(name)
+
+    def output(self, job, *options):
+        self.node.run("run", job, "--wait", *options)
+        return self.node.run("logs", job).stdout
+
+    def test_interpreter_arguments_user_and_policy(self):
+        node = self.node
+        path = self.write("x", '#!/usr/bin/env bash\nchmod u+w $0; (echo >> $0) 2>&- || echo "sealed ${@^^} $(id -un) $(cat)"\n')
+        node.run("add", "job", "--user", USER, "--stdin", "input", "--script", path, "--", "a", "b")
+        os.unlink(path)
+        self.assertEqual(self.output("job"), f"sealed A B {USER} input\n")
+        self.assertEqual(self.output("job", "--", "c"), f"sealed C {USER} input\n")
+        node.run("set", "job", "--script", "-", stdin=f"#!{sys.executable} -O \nimport sys\nprint(sys.argv[1:], __debug__)\n")
+        self.assertEqual(self.output("job"), "['a', 'b'] False\n")
+        for script, code in (("#!/bin/sh -e\necho forbidden\n", "policy_denied"), ("#!/no/such\n", "exec_not_found")):
+            node.run("set", "job", "--script", self.write("x", script))
+            node.run("run", "job", "--wait", status=fleet.FAILED)
+            self.assertEqual(node.runs("job")[0]["reason_code"], code)
+        node.run("set", "job", "--", "echo", "plain")
+        self.assertEqual(self.output("job"), "plain\n")
+
+    def test_round_trips_keep_every_byte(self):
+        node, endings = self.node, ("", "\n", "\n\n\n", "\n\x1b\n")
+        jobs = f"katydid: 1\ndefaults: {{user: {USER}}}\njobs:\n"
+        for i, ending in enumerate(endings):
+            self.write(f"{i}.sh", PRINTS_ITSELF + ending)
+            jobs += f"  job{i}: {{script: ./{i}.sh, args: [/dev/null]}}\n"
+        node.run("apply", self.write("jobs.yaml", jobs))
+        self.assertIn("    script: |\n      #!/bin/cat\n\n      # a:", node.run("show", "job1").stdout)
+        exported = node.run("export").stdout
+        node.run("apply", "-", stdin=exported)
+        self.assertEqual(node.run("export").stdout, exported)
+        node.run("set", "job2", "--priority", "1")
+        node.prefix = [*node.prefix, "env", "VISUAL=sed -i s/end/fin/"]
+        node.run("edit", "job2")
+        self.assertEqual(self.output("job2"), PRINTS_ITSELF.replace("end", "fin") + endings[2])
+        # The web page sends its YAML on standard input.
+        for command in ("check", "apply"):
+            refusal = node.run(command, "-", stdin=jobs.replace("./", self.fleet.folder + "/"), status=fleet.FAILED)
+            self.assertIn("only a job file on disk", refusal.stderr)
+
+    def test_submit_and_exec(self):
+        script = self.write("x", '#!/bin/sh\n[ "$*" = "fixed task" ]\n')
+        self.node.run("submit", *fleet.USER, "--wait", "--each-line", self.write("list", "task\n"), "--script", script, "--", "fixed")
+        self.node.run("exec", *fleet.USER, "--script", script, "--", "fixed", "task")
+
+    def test_bad_input(self):
+        for text, words in (("", "no #! line"), ("echo\n", "no #! line"), ("#!\n", "absolute path"), ("#!/bin/sh\r\n", "dos2unix"),
+                            ("#!/bin/sh\n\0", "UTF-8"), ("#!" + "/" * 300, "255"), ("#!/bin/sh\n".ljust(30721), "30 KiB")):
+            done = self.node.run("add", "job", *fleet.USER, "--script", self.write("x", text), status=2)
+            self.assertIn(words, done.stderr)
+        self.node.add("job", "--script", self.write("x", "#!/bin/sh\n".ljust(30713) + "echo ok"))
+        self.assertEqual(self.output("job"), "ok\n")
+
+
+if __name__ == "__main__":
+    fleet_case.main()

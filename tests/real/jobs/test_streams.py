@@ -1,0 +1,133 @@
+# test_streams.py - stream triggers: MQTT with a real broker, order, restarts of each process, and bad streams.
+import os
+import pathlib
+import shutil
+import subprocess
+import unittest
+
+import fleet
+import fleet_case
+import processes
+
+USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
+BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin")
+
+
+class Streams(fleet_case.FleetCase):
+    def setUp(self):
+        self.seen, self.pids, self.gate, policy = (pathlib.Path(self.fleet.path(name)) for name in ("seen", "pids", "gate", "policy"))
+        for path in (self.seen, self.pids):
+            path.touch()
+            path.chmod(0o666)
+        policy.write_text("deny command *forbidden*\n")
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.node.start("--policy", str(policy))
+        self.record = f'echo "$KATYDID_EVENT_DATA" >> {self.seen}'
+
+    def add(self, name, stream, *options, shell="true", user=fleet.USER[1]):
+        self.node.run("add", name, "--node", "one", "--user", user, "--stream", stream, *options, "--shell", shell)
+
+    def expect(self, lines):
+        fleet.wait_until(lambda: self.seen.read_text().count("\n") >= len(lines), 60, f"{len(lines)} lines have run")
+        self.assertEqual(self.seen.read_text().splitlines(), [str(line) for line in lines])
+
+    def wait_problem(self, job, code):
+        fleet.wait_until(lambda: self.node.ask("show", job)["problem_code"] == code, 60, f"{job} has the problem {code}")
+
+    def wait_commands(self, *running):
+        fleet.wait_until(lambda: tuple(processes.is_running(int(pid)) for pid in self.pids.read_text().split()) == running, 30,
+                         f"the stream commands so far are running: {running}")
+
+    def wait_missed(self, job):
+        return fleet.wait_until(lambda: self.node.ended(job, "missed"), 30, f"{job} has a missed row")[0]["reason_clauses"][0]
+
+    @unittest.skipUnless(BROKER, "mosquitto is not installed")
+    def test_mqtt_through_a_restart_of_the_broker(self):
+        socket, config, log = (pathlib.Path(self.fleet.path(name)) for name in ("mqtt", "mqtt.conf", "mqtt.log"))
+        config.write_text(f"listener 0 {socket}\nallow_anonymous true\nuser {fleet.USER[1]}\nlog_type subscribe\n")
+        self.add("alarm", f"mosquitto_sub --unix {socket} -q 1 -v -t 'plant/+/alarm'", shell=self.record)
+        self.wait_problem("alarm", "stream_exits")  # there is no broker yet
+        sent = []
+        for messages in (range(101), ["$(id) 'after' a restart"]):
+            with log.open("w") as output, subprocess.Popen([BROKER, "-c", config], stderr=output) as broker:
+                try:
+                    fleet.wait_until(lambda: "plant/+/alarm" in log.read_text(), 60, "the stream has subscribed")
+                    subprocess.run(["mosquitto_pub", "--unix", socket, "-q", "1", "-t", "plant/00:1A/alarm", "-l"], text=True,
+                                   input="".join(f"{message}\n" for message in messages), check=True, timeout=60)
+                    sent += [f"plant/00:1A/alarm {message}" for message in messages]
+                    self.expect(sent)
+                    if len(messages) == 1:
+                        self.wait_problem("alarm", None)
+                finally:
+                    broker.terminate()
+
+    def test_waiting_lines_survive_restarts_edits_and_a_pause(self):
+        node, wait = self.node, f"until [ -e {self.gate} ]; do sleep 0.1; done"
+        node.run("secret", "set", "WORD", stdin="correct-horse")
+        self.add("job", f"echo $$ >> {self.pids}; seq 5; printf 6; {wait}; echo 6; echo word=$WORD >&2; sleep 999",
+                 "--secret", "WORD", shell=f"{self.record}; {wait}", user=USER)
+        self.expect([1])
+        node.kill_network_process()
+        node.wait_ready()
+        node.run("restart")
+        node.run("set", "job", "--priority", "60")
+        self.gate.touch()
+        lines = [1, 2, 3, 4, 5, 66]
+        self.expect(lines)
+        self.wait_commands(True)
+        fleet.wait_until(lambda: "word=***" in node.log_text(), 30, "standard error is masked and logged")
+        fleet.wait_until(lambda: len(node.ended("job", "ok")) == 6, 30, "the runs have ended")
+        self.gate.unlink()
+        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; seq 7 9; sleep 999")
+        self.expect([*lines, 7])
+        node.run("pause", "job")
+        self.wait_commands(False, False)
+        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; echo 10; sleep 999")
+        self.gate.touch()
+        node.run("resume", "job")
+        self.expect([*lines, 7, 8, 9, 10])
+        node.run("rm", "job")
+        self.wait_commands(False, False, False)
+
+    def test_lost_lines_are_recorded(self):
+        for job in ("crashed", "edited"):
+            self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1")
+            self.wait_problem(job, "stream_rate")
+            fleet.wait_until(lambda: self.node.ended(job, "ok"), 30, "the first line has run")
+        self.node.run("set", "edited", "--unset", "stream", "--unset", "rate")
+        self.assertEqual(self.wait_missed("edited"), {"code": "stream_lines_lost", "count": 9})
+        self.gate.touch()
+        self.node.kill()
+        self.wait_commands(False, False)
+        self.node.start()
+        self.assertEqual(self.wait_missed("crashed"), {"code": "stream_lines_lost", "count": 9})
+
+    def test_retry_and_downstream_job(self):
+        self.node.add("next", "--after", "job", "--shell", f"echo next >> {self.seen}")
+        self.node.add("job", "--spread", "all", "--stream", "echo line; sleep 999", "--stdin", "event", "--retry", "1",
+                      "--retry-delay", "2s", "--shell", f'echo "$(cat) $KATYDID_CAUSE" >> {self.seen}; [ $KATYDID_ATTEMPT = 2 ]')
+        self.expect(["line stream", "line stream", "next"])
+
+    def test_bad_streams_reach_status(self):
+        self.add("floods", "yes", "--rate", "60")
+        self.add("exits", "echo no route >&2; exit 3")
+        self.add("endless", "cat /dev/zero")
+        self.add("denied", f"echo forbidden > {self.gate}")
+        self.add("long", r"printf '%4096s\n%4097s\n\nlast\r\n' a b; sleep 999", shell=self.record)
+        self.expect(["a".rjust(4096), "", "last"])
+        problems = {"floods": "stream_full", "exits": "stream_exits", "denied": "stream_not_started",
+                    "endless": "stream_lines_too_long", "long": "stream_lines_too_long"}
+        for job, code in problems.items():
+            self.wait_problem(job, code)
+        status = self.node.run("status", status=fleet.FAILED).stdout
+        for words in (*problems, "no route"):
+            self.assertIn(words, status)
+        self.assertEqual(self.wait_missed("long")["count"], 1)
+        self.assertFalse(self.gate.exists())
+        self.node.run("add", "anywhere", *fleet.USER, "--stream", "date", "--", "true", status=2)
+        self.node.stop()
+
+
+if __name__ == "__main__":
+    fleet_case.main()
