@@ -32,9 +32,9 @@ enum control_request_kind {
     // are on disk too.
     CONTROL_PUT,
     // Lists jobs in name order, one reply.job each, filtered by `search`, `failed`, `paused`, `conflicts`,
-    // `node` and `after`. If at_ms is set, lists the jobs due by then, soonest first. If `limit` is set, also
-    // reports how many jobs match in total (reply.tally). If `names` is set, returns only the signed records
-    // of those jobs, in that order.
+    // `graph`, `node` and `after`. If at_ms is set, lists the jobs due by then, soonest first. If `limit` is
+    // set, also reports how many jobs match in total (reply.tally). If `names` is set, returns only the
+    // signed records of those jobs, in that order.
     CONTROL_JOBS,
     // Returns one job. For a deleted job, returns only the counter that tells jobs of that name apart
     // (`incarnation`).
@@ -116,7 +116,7 @@ struct control_request {
     size_t name_count;
     uint64_t from_number;
     const char *search, *node, *after; // may be NULL
-    bool conflicts, paused, replicas;
+    bool conflicts, paused, graph, replicas;
     bool without_jobs;
     bool tasks, chunks;
     uint32_t task;

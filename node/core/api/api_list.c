@@ -6,10 +6,12 @@
 
 #include "crdt/table_job_merge.h"
 #include "node/calendar/ascii.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
@@ -40,6 +42,7 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
         (struct answer_list){.failed = request->failed,
                              .conflicts = request->conflicts,
                              .paused = request->paused,
+                             .graph = request->graph,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
     // Ask peers about all jobs, even if the client wants only failed ones, to keep the latest outcomes
@@ -86,6 +89,11 @@ static bool matches_owner(const struct step *step, const struct job *job)
         if (owner_is(step->api->jobs, job, step->owners[i]))
             return true;
     return !step->list->owner_count;
+}
+
+static bool is_in_graph(const struct step *step, const struct job *job)
+{
+    return job->spec.has_dependencies || completions_is_upstream(step->api->ingest->sources, job->name);
 }
 
 static bool is_below_limit(const struct step *step)
@@ -141,7 +149,8 @@ static void filter_job(struct step *step, const struct job *job)
     struct answer_list *list = step->list;
     if (!matches_search(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
         (list->failed && !health_is_bad(state_of(step, job).health.summary.state)) ||
-        (list->paused && !state_of(step, job).is_paused) || !matches_owner(step, job))
+        (list->paused && !state_of(step, job).is_paused) || (list->graph && !is_in_graph(step, job)) ||
+        !matches_owner(step, job))
         return;
     if (step->answer->at_ms) {
         filter_by_due(step, job);

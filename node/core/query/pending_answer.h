@@ -52,7 +52,7 @@ struct answer_list {            // filter and progress of a job listing (api/api
     char search[NAME_JOB_SIZE]; // search text, in upper case
     char after[NAME_JOB_SIZE];
     char last[NAME_JOB_SIZE]; // name of the last job examined
-    bool failed, conflicts, paused;
+    bool failed, conflicts, paused, graph;
     struct node_id *owners; // owned; owners to filter by, or empty for any owner
     size_t owner_count;
     // Indexes of the matching jobs that have not been sent to the client yet. Used only if the request's

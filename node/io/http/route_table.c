@@ -41,6 +41,7 @@ static const struct route ROUTES[] = {
       PARAM(failed, BOOL, "Only jobs that need attention: the last run failed, or there is a problem"),
       PARAM(paused, BOOL, "Only paused jobs"),
       PARAM(conflicts, BOOL, "Only jobs with conflicting definitions"),
+      PARAM(graph, BOOL, "Only jobs that depend on others, and their upstream jobs except those of a lone `*`"),
       PARAM(node, TEXT, "Only jobs owned by this node"),
       PARAM(at_ms, TIME, "Only jobs due by this time, soonest first"),
       PARAM(limit, RANGE(0, UINT32_MAX),

@@ -9,7 +9,7 @@
 #include "node/io/http/http_server.h"
 #include "node/io/http/response_format.h"
 
-enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
+enum { ROUTE_PARAMETER_COUNT_MAX = 11 };
 
 enum route_mode {
     ROUTE_FINITE,    // the response ends after the last reply

@@ -20,7 +20,8 @@
 #define KEEP_MS   (25 * 3600 * 1000LL)
 #define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
 
-enum { RANGE_COUNT_MAX = 256 }; // due times of one skip record for which downstream tasks are closed
+enum { RANGE_COUNT_MAX = 256 };  // due times of one skip record for which downstream tasks are closed
+enum { PATTERNS_PER_SCORE = 4 }; // estimated pattern matches in the time of one owner-ranking hash
 
 static void item_free(struct completions_item *item)
 {
@@ -118,6 +119,18 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
     completions_refresh(sources);
     for (size_t i = 0; i < store->downstream_count; i++)
         if (is_wanted(&store->downstreams[i], job, completions_is_hook(sources, job), status))
+            return true;
+    return false;
+}
+
+bool completions_is_upstream(struct trigger_sources *sources, const char *job)
+{
+    const struct completions *store = &sources->completions;
+    completions_refresh(sources);
+    sources->self->effort.scores += store->downstream_count / PATTERNS_PER_SCORE;
+    for (size_t i = 0; i < store->downstream_count; i++)
+        if (is_wanted(&store->downstreams[i], job, true, LEDGER_OK) ||
+            is_wanted(&store->downstreams[i], job, true, LEDGER_FAILED))
             return true;
     return false;
 }
