@@ -1,4 +1,4 @@
-"""Starts a fleet of three nodes, schedules jobs, kills a node and brings it back.
+"""Starts a fleet of three nodes, schedules jobs with dependencies, kills a node and brings it back.
 
 Each step is verified through --json output before it is reported. The demo fails if a check fails."""
 import argparse
@@ -142,7 +142,7 @@ class Demo:
     def known_everywhere(self):
         lists = [self.jobs_of(name) for name in NAMES]
         owners = [{row["name"]: row["owner"] for row in rows} for rows in lists]
-        return lists[0] if len(lists[0]) == 6 and owners[0] == owners[1] == owners[2] else None
+        return lists[0] if len(lists[0]) == 9 and owners[0] == owners[1] == owners[2] else None
 
     def owners(self):
         self.step("Each job has an owner, which every node computes independently")
@@ -158,6 +158,19 @@ class Demo:
         if backup["outcome"] != "ok":
             raise Failed(f"the backup's outcome is {backup['outcome']}: {backup['reason']}")
         self.print_indented(f"output of the backup job: {self.katydid('bert', 'logs', 'backup-etc').stdout.strip()}")
+
+    def dependencies(self):
+        self.step("Three jobs depend on task-1; publish waits for both branches, wherever they run")
+        self.wait_until(lambda: any(row["outcome"] == "ok" for row in self.runs("anna", "publish")), 60, "a run of publish")
+        self.print_indented(self.katydid("anna", "graph", "task-1").stdout)
+
+    def dependencies_after_failover(self):
+        self.step(f"The dependent jobs continue without {self.victim}")
+        since = datetime.datetime.now(datetime.timezone.utc)
+        for job in ("compress", "checksum", "publish"):
+            row = self.wait_until(lambda: next((row for row in self.runs(self.survivor, job)
+                                                if row["outcome"] == "ok" and parse_time(row["started"]) > since), None), 90, f"a new run of {job}")
+            self.print_indented(f"{job} succeeded on {row['node']}")
 
     def runs(self, name, job, *options):
         """Returns the job's rows, with each run on several nodes replaced by its tasks."""
@@ -250,14 +263,14 @@ class Demo:
 
     def keep_running(self):
         self.step("The fleet keeps running; press Ctrl-C to stop")
-        while True:
-            time.sleep(5)
-            self.print_indented(self.katydid(self.survivor, "runs", "--limit", "4").stdout)
+        self.print_indented("Open this link, then Jobs and task-1, to see the dependency graph and the failover:")
+        subprocess.run([self.options.binary, "--dir", self.directory(self.survivor), "web", "--no-browser"], env=self.environment, check=False)
+        signal.pause()  # the link expires after an idle hour
 
     def show(self):
         started = time.monotonic()
-        for step in (self.make_fleet, self.apply, self.owners, self.outcomes, self.kill_owner, self.read_log,
-                     self.restart_owner, self.check_no_duplicates):
+        for step in (self.make_fleet, self.apply, self.owners, self.outcomes, self.dependencies, self.kill_owner,
+                     self.dependencies_after_failover, self.read_log, self.restart_owner, self.check_no_duplicates):
             step()
         print(f"\nAll steps succeeded in {time.monotonic() - started:.0f} s.", flush=True)
         if not self.options.once:

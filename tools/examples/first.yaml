@@ -1,8 +1,8 @@
 # first.yaml - a starter job file. Apply it with: katydid apply tools/examples/first.yaml --user root
 #
-# Contains two periodic tasks with different intervals and durations, a backup that is verified afterwards, a disk check
-# that fails above a threshold, a log rotation on every node, and a cron schedule in a named time zone. The jobs write
-# only below /tmp/katydid-first.
+# Contains two periodic tasks with different intervals and durations, three jobs that depend on the first, a backup that is
+# verified afterwards, a disk check that fails above a threshold, a log rotation on every node, and a cron schedule in a
+# named time zone. The jobs write only below /tmp/katydid-first.
 katydid: 1
 defaults: {zone: Europe/Berlin}
 jobs:
@@ -10,6 +10,19 @@ jobs:
     every: 1m
     shell: "echo task 1 of $KATYDID_DUE on $KATYDID_NODE; sleep 5; echo done"
     note: every minute, takes five seconds
+
+  compress:
+    after: task-1
+    shell: "echo compressed on $KATYDID_NODE"
+
+  checksum:
+    after: task-1
+    shell: "echo summed on $KATYDID_NODE"
+
+  publish:
+    after: {jobs: [compress, checksum]}
+    shell: "echo published on $KATYDID_NODE"
+    note: runs once for each run of task-1, when both branches have succeeded
 
   task-2:
     every: 2m
