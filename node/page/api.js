@@ -59,7 +59,8 @@ export async function request(path, parameters, { signal, body } = {}) {
     throw new ApiError(response.status, failure?.end?.text || `the node returned HTTP status ${response.status}`);
 }
 
-const TIME_KEYS = ["retry", "due", "triggered", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time"];
+const TIME_KEYS = ["retry", "due", "triggered", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time",
+    "submitted", "predicted_end", "expires"];
 
 // The API sends times as RFC 3339 or null. This adds KEY_ms beside each: Unix milliseconds, or 0.
 function addMilliseconds(object) {

@@ -1,4 +1,5 @@
 // components.jsx - small components shared by all views. Text from the fleet is always rendered as text, never as markup.
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { nowMs, useNow } from "./live.js";
 import { linkTo } from "./route.js";
 import { SIGNS, relative, time, toneOf } from "./format.js";
@@ -76,6 +77,19 @@ export const Table = ({ columns, rows, keyOf }) => rows.length > 0 && (
 export const Facts = ({ facts }) => (
     <dl>{facts.filter(([, value]) => value).map(([name, value]) => <><dt>{name}</dt><dd>{value}</dd></>)}</dl>
 );
+
+// Returns a ref, and the current width in pixels of the element that it is attached to.
+export function useWidth() {
+    const ref = useRef(), [width, setWidth] = useState(0);
+    useLayoutEffect(() => {
+        const measure = () => ref.current && setWidth(ref.current.offsetWidth);
+        const observer = new ResizeObserver(() => requestAnimationFrame(measure));
+        observer.observe(ref.current);
+        measure();
+        return () => observer.disconnect();
+    }, []);
+    return [ref, width];
+}
 
 const KEY_HINT = matchMedia("(pointer: coarse)").matches ? "" : "  /";
 

@@ -1,16 +1,18 @@
-// edit.jsx - job editor: the job file, the output of `check` and a diff. Routes: #/edit/JOB, or #/edit for a new job.
+// edit.jsx - job editor: a form, the job file, the output of `check` and a diff. Routes: #/edit/JOB, or #/edit for a new job.
 //
 // The page signs only the text whose diff is on screen, and only if the job is still at the version that was loaded.
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
+import { Form } from "./form.jsx";
 import { useLoad } from "./live.js";
 import { LoadState, Lines, Section } from "./components.jsx";
-import { Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
+import { Outcome, ReadOnly, useOperator, useSigning, withoutFileName } from "./operator.jsx";
 import { linkTo } from "./route.js";
 import { shortJob } from "./format.js";
 
 const TYPING_MS = 300;
-const NEW = { version: "", conflicts: [], text: "katydid: 1\njobs:\n  hello:\n    every: 1h\n    user: nobody\n    shell: date\n" };
+const ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+const NEW = { version: "", conflicts: [], text: `katydid: 1\njobs:\n  hello:\n    shell: date\n    user: nobody\n    every: 1h\n    zone: ${ZONE}\n` };
 
 // Unsaved drafts by job name. They survive navigation to other views.
 const drafts = new Map();
@@ -42,7 +44,16 @@ const Conflicts = ({ conflicts, onSelect }) => conflicts.map(({ text, by }) => (
     </Section>
 ));
 
-function Editor({ job, stored, session, onSigned, signing }) {
+const Explanation = ({ check, check: { answer } }) => (
+    <Section title="Explanation">
+        {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{withoutFileName(answer.said)}</p>}
+        {answer?.explanation && <Lines class="explanation" text={answer.explanation} />}
+        <LoadState of={check} />
+    </Section>
+);
+
+function Editor({ job, stored, session }) {
+    const signing = useSigning();
     const [draft, setDraft] = useState(drafts.get(job) ?? { text: stored.text, version: stored.version });
     const check = useCheck(draft), { answer } = check, hasConflicts = stored.conflicts.length > 0;
     const change = (text, version = draft.version) => {
@@ -50,57 +61,57 @@ function Editor({ job, stored, session, onSigned, signing }) {
         if (text === stored.text) drafts.delete(job);
         else drafts.set(job, { text, version });
     };
-    const sign = async () => (await signing.sign("apply", draft, "Signed.")) && (drafts.delete(job), onSigned());
+    const save = () => signing.sign("apply", draft, "Saved.", ({ added, changed }) => {
+        drafts.delete(job);
+        return linkTo("jobs", added[0] ?? changed[0] ?? job);
+    });
+    const canSave = check.isCurrent && answer?.is_fine && (answer.diff || hasConflicts) && !signing.isBusy;
     return (
-        <div class="columns">
-            <div>
-                <Section title="Job file">
-                    <textarea aria-label="Job file" rows={Math.max(12, draft.text.split("\n").length + 4)} spellcheck={false}
-                        autocapitalize="off" value={draft.text} onInput={({ target }) => change(target.value)} />
-                </Section>
-                <Conflicts conflicts={stored.conflicts} onSelect={change} />
-            </div>
-            <div class={check.isCurrent ? "" : "stale"}>
-                <Section title="Explanation">
-                    {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{answer.said.replace(/^(?:katydid: )?stdin:(\d+):\d+:/gm, "line $1:")}</p>}
-                    {answer?.explanation && <Lines class="explanation" text={answer.explanation} />}
-                    <LoadState of={check} />
-                </Section>
-                <Section title="Changes">
-                    {draft.version !== stored.version && (
-                        <p class="note warn">
-                            The job has been changed since you started editing.{" "}
-                            <button onClick={() => change(draft.text, stored.version)}>Compare with latest</button>
-                        </p>
-                    )}
-                    {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
-                    {answer?.is_fine && !answer.diff && <p class="quiet">{hasConflicts ? "Signing keeps this version and resolves the conflict." : "No changes."}</p>}
-                    <div class="tools">
-                        {session.canSign && (
-                            <button class="primary" onClick={sign} disabled={!(check.isCurrent && answer?.is_fine && (answer.diff || hasConflicts))}>
-                                Sign as {session.operator}
-                            </button>
+        <>
+            <Conflicts conflicts={stored.conflicts} onSelect={change} />
+            <div class="columns">
+                <Section title="Settings"><Form text={draft.text} isNew={!job} onChange={change} /></Section>
+                <div class={check.isCurrent ? "" : "stale"}>
+                    <Section title="YAML">
+                        <textarea name="yaml" aria-label="Job file" rows={Math.min(24, draft.text.split("\n").length + 2)} spellcheck={false}
+                            autocapitalize="off" value={draft.text} onInput={({ target }) => change(target.value)} />
+                    </Section>
+                    <Explanation check={check} />
+                    <Section title="Changes">
+                        {draft.version !== stored.version && !signing.isBusy && (
+                            <p class="note warn">
+                                The job has been changed since you started editing.{" "}
+                                <button onClick={() => change(draft.text, stored.version)}>Compare with latest</button>
+                            </p>
                         )}
-                        {drafts.has(job) && <button onClick={() => change(stored.text, stored.version)}>Discard changes</button>}
-                    </div>
-                    <Outcome of={signing} />
-                </Section>
+                        {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
+                        {answer?.is_fine && !answer.diff && <p class="quiet">{hasConflicts ? "Saving keeps this version and resolves the conflict." : "No changes."}</p>}
+                    </Section>
+                </div>
             </div>
-        </div>
+            <div class="save">
+                <Outcome of={signing} />
+                <div class="tools">
+                    {session.canSign && <button class="primary" onClick={save} disabled={!canSave}>Save</button>}
+                    {drafts.has(job) && <button onClick={() => change(stored.text, stored.version)}>Discard changes</button>}
+                    {answer && !answer.is_fine ? <span class="state bad lines">{withoutFileName(answer.said).split("\n")[0]}</span>
+                        : session.canSign && <span class="quiet wide">signs with the operator key “{session.operator}”</span>}
+                </div>
+            </div>
+        </>
     );
 }
 
 export function Edit({ route }) {
     const job = shortJob(route.subject), session = useOperator();
-    const [round, setRound] = useState(0), signing = useSigning();
     const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : NEW);
-    const asked = useLoad(session?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
+    const asked = useLoad(session?.isServed && `edit ${job}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
     return (
         <>
             <h1>{job ? <>Edit <a href={linkTo("jobs", job)}>{job}</a></> : "New job"}</h1>
             {!session?.canSign && <ReadOnly session={session} command={job ? `katydid edit ${job}` : "katydid add"} />}
             {(!session || session.isServed) && <LoadState of={asked} />}
-            {asked.answer && <Editor key={round} job={job} stored={asked.answer} session={session} signing={signing} onSigned={() => setRound(round + 1)} />}
+            {asked.answer && <Editor job={job} stored={asked.answer} session={session} />}
         </>
     );
 }

@@ -58,7 +58,7 @@ export const some = (names, limit = 3) =>
 const TONES = {
     good: ["ok", "alive"],
     bad: ["failed", "timeout", "lost", "denied", "dead"],
-    warn: ["missed", "blocked", "overdue", "retrying", "suspect", "unconfirmed"],
+    warn: ["missed", "blocked", "overdue", "retrying", "suspect", "unconfirmed", "unknown"],
     busy: ["running"],
 };
 export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "–" };
@@ -67,5 +67,6 @@ export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].in
 export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
 // A row's `outcome` is that of one attempt. It is the outcome of the run only if no retry follows.
 export const isFinal = (run) => Boolean(run.outcome) && !run.retrying;
+export const canRetry = (run) => isFinal(run) && run.outcome !== "ok" && !(run.count > 1);
 export const stateOf = (run) => (run.retrying && (run.outcome || !run.started_ms) ? "retrying" : outcomeOf(run));
 export const isFailure = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

@@ -1,44 +1,53 @@
-// job.jsx - the view of one job: status, actions, current and failover owner, and recent runs.
-import { useState } from "preact/hooks";
-import { itemsOf, queueEntriesOf } from "./api.js";
-import { kinds, nowMs, useQuery } from "./live.js";
+// job.jsx - the view of one job: status, actions, dependencies, current and failover owner, and its history.
+import { useRef, useState } from "preact/hooks";
+import { ask, itemsOf } from "./api.js";
+import { JobGraph } from "./graph.jsx";
+import { Grid } from "./grid.jsx";
+import { JobState, useRunning } from "./job_state.jsx";
+import { kinds, nowMs, useLoad, useQuery } from "./live.js";
 import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./components.jsx";
-import { Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
-import { QUEUE_LIMIT } from "./retries.js";
+import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
-import { shortJob, time } from "./format.js";
+import { Trends } from "./trends.jsx";
+import { canRetry, isFinal, shortJob, time } from "./format.js";
 
-const RUN_COUNT = 25;
+const ROW_COUNT = 15;
+// The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
+const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
+const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
 const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
 
-// Returns the names of the jobs running on any node, optionally limited to `job`. A job's `running` field cannot be
-// used, because it covers only the queried node.
-export function useRunning(job) {
-    const on = (name, data) => name === "member" || (name === "run" && (!job || data.job === job));
-    const { answer } = useQuery("/v1/queue", { job, limit: job ? 1 : QUEUE_LIMIT, fields: "runs,job,state" }, { on, everyMs: 5000 });
-    return new Set(queueEntriesOf(answer).filter(({ state }) => state === "running").map((turn) => turn.job));
+// Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
+function useHistory(job, factor, refresh) {
+    const taskCount = useRef(0), widestOf = (answer) => Math.max(1, ...itemsOf(answer, "run").map((run) => run.task_count));
+    return useLoad(`${job} ${factor}`, async (signal) => {
+        taskCount.current ||= widestOf(await ask("/v1/runs", { job, limit: RUN_COUNT_MIN, fields: "task_count" }, { signal }));
+        const limit = factor * Math.max(RUN_COUNT_MIN, Math.min(RUN_COUNT, Math.floor(TASK_COUNT / taskCount.current)));
+        const answer = await ask("/v1/runs", { job, limit, fields: HISTORY_FIELDS }, { signal });
+        taskCount.current = widestOf(answer);
+        return { ...answer, hasMore: itemsOf(answer, "run").length >= limit };
+    }, { ...refresh, keeps: true });
 }
 
-export function JobState({ job, running }) {
-    if (job.health === "overdue") return <State word="overdue" />;
-    if (running.has(job.name)) return <State word="running" />;
-    if (job.state_unknown) return <State word="unknown" tone="warn" />;
-    if (job.health === "asleep") return <State word="asleep" />;
-    if (job.health === "retrying") return <><State word="retrying" /> <span class="quiet"><Relative atMs={job.retry_ms} isAhead /></span></>;
-    const { last } = job;
-    if (!last?.outcome) return <span class="quiet">not yet</span>;
+function Runs({ runs, history, onLoadMore }) {
+    const [showsAll, setShowsAll] = useState(false);
     return (
-        <>
-            <State word={last.outcome} /> <span class="quiet"><Relative atMs={Math.min(last.due_ms, nowMs())} /></span>
-            {last.incomplete && <div class="quiet">on one node; the others may differ</div>}
-            {last.reason && <div class="quiet">{last.reason}</div>}
-        </>
+        <Section title="Runs" aside={<Strip runs={runs} />}>
+            <RunTable runs={showsAll ? runs : runs.slice(0, ROW_COUNT)} />
+            {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
+            <div class="tools">
+                {runs.length > ROW_COUNT && <button onClick={() => setShowsAll(!showsAll)}>Show {showsAll ? "fewer" : `all ${runs.length}`}</button>}
+                {history.answer?.hasMore && onLoadMore && <button onClick={onLoadMore}>Load more history</button>}
+            </div>
+            <LoadState of={history} />
+        </Section>
     );
 }
 
-function Actions({ job }) {
-    const session = useOperator(), signing = useSigning(), { name } = job;
+function Actions({ job, runs, running, session }) {
+    const signing = useSigning(), { name } = job, [last] = runs;
+    const remove = () => signing.sign("delete", { job: name }, `Deleted ${name}.`, () => linkTo("jobs"));
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
     if (!session?.canSign) return <ReadOnly session={session} command={`katydid edit ${name}`} />;
     return (
@@ -49,6 +58,11 @@ function Actions({ job }) {
                     {job.paused ? "Resume" : "Pause"}
                 </button>
                 <a class="button" href={linkTo("edit", name)}>Edit</a>
+                <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>Cancel runs</button>
+                {last?.reason_clauses.some(({ code }) => code === "rollout_stopped")
+                    ? <button onClick={act("resume", "Requested that the rollout continues.")}>Continue rollout</button>
+                    : <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}
+                <Confirm label="Delete" question={`Delete ${name} on all nodes? Its history is kept.`} onConfirm={remove} />
             </div>
             <Outcome of={signing} />
         </>
@@ -90,45 +104,43 @@ function Definition({ job }) {
 const nextTimes = ({ next_times }) =>
     next_times?.map(Date.parse).map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
 
+const Schedule = ({ job, running }) => (
+    <Section title="Schedule">
+        <Facts facts={[
+            ["When", job.when_text],
+            ["Where", job.where_text],
+            ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
+            ["Last run", <JobState job={job} running={running} />],
+            [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
+            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "none"],
+            ["Replicas", job.replicas.join(", ")],
+            ["If a node fails", job.owner && <Failover job={job} />],
+        ]} />
+    </Section>
+);
+
 export function Job({ subject }) {
     const name = shortJob(subject), session = useOperator(), running = useRunning(name);
     const refresh = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
     const asked = useQuery("/v1/job", { job: name, fields: FIELDS }, refresh);
-    const history = useQuery("/v1/runs", { job: name, limit: RUN_COUNT, fields: RUN_FIELDS }, refresh);
+    const [factor, setFactor] = useState(1), history = useHistory(name, factor, refresh);
     const found = itemsOf(asked.answer, "job").find(({ when_text }) => when_text), runs = runsOf(history.answer);
     // The buttons must sign for the job named in the heading, whatever name the agent returns.
     const job = found && { ...found, name };
     return (
         <>
             <h1>{name} {job?.paused && <small class="state warn">paused</small>}</h1>
-            {job ? <Actions job={job} /> : <LoadState of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
+            {job ? <Actions job={job} runs={runs} running={running} session={session} /> : <LoadState of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
             {job?.problem && <p class={`note ${job.needs_attention ? "bad" : ""}`}><Sentence text={job.problem} /></p>}
             {job?.conflict_count > 0 && (
                 <p class="note warn">This job has conflicting edits. <a href={linkTo("edit", name)}>Resolve the conflict</a></p>
             )}
-            <div class="columns around">
-                {job && (
-                    <Section title="Schedule">
-                        <Facts facts={[
-                            ["When", job.when_text],
-                            ["Where", job.where_text],
-                            ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
-                            ["Last run", <JobState job={job} running={running} />],
-                            [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
-                            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "none"],
-                            ["Replicas", job.replicas.join(", ")],
-                            ["If a node fails", job.owner && <Failover job={job} />],
-                        ]} />
-                    </Section>
-                )}
-                {(job || runs.length > 0) && (
-                    <Section title="Runs" aside={<Strip runs={runs} />}>
-                        <RunTable runs={runs} />
-                        {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
-                        <LoadState of={history} />
-                    </Section>
-                )}
-                {job && session?.isServed && <Definition job={job} />}
+            {job && <JobGraph job={name} />}
+            <Grid runs={runs} />
+            <Trends runs={runs} />
+            <div class="columns">
+                {job && <div><Schedule job={job} running={running} />{session?.isServed && <Definition job={job} />}</div>}
+                {(job || runs.length > 0) && <Runs runs={runs} history={history} onLoadMore={factor === 1 && (() => setFactor(MORE_FACTOR))} />}
             </div>
         </>
     );

@@ -1,12 +1,13 @@
-// jobs.jsx - the paginated job list; searching and counting happen on the node. Route:
+// jobs.jsx - the paginated job list, failing jobs first; searching and counting happen on the node. Route:
 // #/jobs?search=&show=&node=&after=
 import { useEffect } from "preact/hooks";
-import { itemsOf } from "./api.js";
-import { Job, JobState, useRunning } from "./job.jsx";
-import { kinds, useQuery } from "./live.js";
+import { ask, itemsOf, queryOf } from "./api.js";
+import { Job } from "./job.jsx";
+import { JobState, useRunning } from "./job_state.jsx";
+import { kinds, useLoad } from "./live.js";
 import { NoJobs } from "./overview.jsx";
 import { LoadState, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./components.jsx";
-import { useOperator } from "./operator.jsx";
+import { Outcome, useOperator, useSigning } from "./operator.jsx";
 import { go, linkTo, replace } from "./route.js";
 import { JobStrip } from "./rows.jsx";
 import { count, number } from "./format.js";
@@ -30,22 +31,34 @@ const columnsOf = (running) => [
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
 ];
 
+// Returns a page of jobs in name order. The first page also has `failing`, the answer for the failing jobs of all pages.
+async function loadJobs(parameters, signal) {
+    const list = (more) => ask("/v1/jobs", { ...parameters, fields: FIELDS, ...more }, { signal });
+    // Request one extra row to find out whether there is a next page.
+    const [page, failing] = await Promise.all([list({ limit: PAGE_COUNT + 1 }), parameters.failed || parameters.after ? undefined : list({ failed: true, limit: PAGE_COUNT })]);
+    return { ...page, failing };
+}
+
 function List({ query: { search = "", show = "", node = "", after = "" } }) {
     const parameters = { search: search.trim(), node, after };
     for (const [name] of FILTERS) parameters[name] = name && name === show;
-    // Request one extra row to find out whether there is a next page.
-    const asked = useQuery("/v1/jobs", { ...parameters, limit: PAGE_COUNT + 1, fields: FIELDS },
-        { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
-    const found = itemsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = itemsOf(asked.answer, "tally");
+    const asked = useLoad(`jobs${queryOf(parameters)}`, (signal) => loadJobs(parameters, signal), { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
+    const found = itemsOf(asked.answer, "job"), page = found.slice(0, PAGE_COUNT), [tally] = itemsOf(asked.answer, "tally");
+    const failing = itemsOf(asked.answer?.failing, "job"), failingCount = itemsOf(asked.answer?.failing, "tally")[0]?.match_count;
+    const jobs = [...failing, ...page.filter((job) => !failing.some(({ name }) => name === job.name))];
     const link = (change) => linkTo("jobs", "", { search, show, node, ...change });
-    const session = useOperator(), running = useRunning(), isFiltered = search || show || node;
+    const session = useOperator(), signing = useSigning(), running = useRunning(), isFiltered = search || show || node;
     useEffect(() => void scrollTo(0, 0), [after]);
     return (
         <>
             <div class="heading">
                 <h1>Jobs {tally && <small>{isFiltered && `${number(tally.match_count)} of `}{number(tally.job_count)}</small>}</h1>
-                {session?.canSign && <a class="button" href={linkTo("edit")}>New job</a>}
+                <div class="tools">
+                    <a class="button" href={linkTo("graph")}>Graph</a>
+                    {session?.canSign && <a class="button" href={linkTo("edit")}>New job</a>}
+                </div>
             </div>
+            <Outcome of={signing} />
             <div class="tools">
                 <Search label="Search jobs" value={search} onChange={(text) => replace(link({ search: text }))} />
                 {FILTERS.map(([name, title]) => (
@@ -53,11 +66,12 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
                 ))}
                 {node && <button aria-pressed onClick={() => go(link({ node: "" }))}>Owned by {node} ✕</button>}
             </div>
+            {failingCount > failing.length && <p class="note bad"><a href={link({ show: "failed" })}>{number(failingCount)} jobs are failing</a>; {failing.length} of them come first.</p>}
             <Table rows={jobs} keyOf={({ name }) => name} columns={columnsOf(running)} />
             {tally && !jobs.length && (tally.job_count ? <p class="quiet">None of {count(tally.job_count, "job")} matches.</p> : <NoJobs />)}
             <div class="tools">
                 {after && <a class="button" href={link({})}>First page</a>}
-                {found.length > PAGE_COUNT && <a class="button" href={link({ after: jobs.at(-1).name })}>Next page</a>}
+                {found.length > PAGE_COUNT && <a class="button" href={link({ after: page.at(-1).name })}>Next page</a>}
             </div>
             <LoadState of={asked} />
         </>

@@ -147,9 +147,18 @@ export function useLoad(key, load, { on, everyMs = 15000, keeps = false } = {}) 
     return key && (keeps || state.key === key) ? state : {};
 }
 
-// Calls useLoad for a single API request.
+// Calls useLoad for a single API request. A change of `options.revision` counts as a change of the key.
 export const useQuery = (path, parameters, options) =>
-    useLoad(path && path + queryOf(parameters), (signal) => ask(path, parameters, { signal }), options);
+    useLoad(path && `${path}${queryOf(parameters)} ${options?.revision}`, (signal) => ask(path, parameters, { signal }), options);
+
+// Returns { answer, error } for a module that load() imports on demand. Such a module must import only its library:
+// code that it shared with page.js would become a further file, which every view has to wait for.
+export function useModule(load) {
+    const [state, setState] = useState({});
+    const fail = () => setState({ error: new Error("A part of this page could not be loaded; reload the page.") });
+    useLayoutEffect(() => void load().then((answer) => setState({ answer }), fail), []);
+    return state;
+}
 
 // Returns a predicate for the `on` option that matches events with any of these names.
 export const kinds = (...names) => (name) => names.includes(name);

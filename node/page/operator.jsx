@@ -1,8 +1,9 @@
 // operator.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/history/web_signing.h).
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useQuery } from "./live.js";
 import { Sentence } from "./components.jsx";
+import { go } from "./route.js";
 
 // Returns the operator's status, { isServed, canSign, operator, is_sealed, problem }, or undefined while it is loading.
 export function useOperator() {
@@ -14,29 +15,56 @@ export const ReadOnly = ({ session, command }) => session && (
     <p class="quiet read-only"><Sentence text={`Read-only: ${session.problem}. Or run \`${command}\`.`} /></p>
 );
 
-// Returns the signing state and sign(action, body, successMessage), which resolves to true on success. Only one request
-// runs at a time.
+let forwarded = {}; // the state that the next useSigning starts with
+
+// Returns the signing state and sign(action, body, successMessage, next). If given, next(result) is called on success and
+// returns the link of the view that shows the message instead. Only one request runs at a time.
 export function useSigning() {
-    const [state, setState] = useState({});
-    async function sign(action, body, done) {
-        if (state.isBusy) return false;
+    const [state, setState] = useState(forwarded), isMounted = useRef(true);
+    useLayoutEffect(() => {
+        forwarded = {};
+        return () => (isMounted.current = false);
+    }, []);
+    async function sign(action, body, message, next) {
+        if (state.isBusy) return;
         setState({ isBusy: true });
         try {
-            const { said } = await ask(`/person/${action}`, {}, { body });
-            setState({ done: `${done} ${said ?? ""}` });
-            return true;
+            const { done, said } = await ask(`/person/${action}`, {}, { body });
+            const link = next?.(done), outcome = { done: `${message}\n${withoutFileName(said)}`.trim() };
+            if (!link || !isMounted.current) return setState(outcome);
+            forwarded = outcome;
+            go(link);
         } catch (error) {
             setState({ error });
-            return false;
         }
     }
     return { ...state, sign };
 }
 
+// Rewrites the messages of a command that has read the job file from its standard input.
+export const withoutFileName = (said) => said.replace(/^stdin:(\d+):\d+:/gm, "line $1:").replace(/^stdin: /gm, "");
+
+// A button for an action that cannot be undone. It asks first, and a double click does not confirm.
+export function Confirm({ label, question, onConfirm }) {
+    const [isAsking, setAsking] = useState(false);
+    return (
+        <>
+            <button aria-expanded={isAsking} onClick={() => setAsking(!isAsking)}>{label}…</button>
+            {isAsking && (
+                <div class="note bad confirm" role="alert">
+                    <span>{question}</span>
+                    <button class="danger" onClick={() => [setAsking(false), onConfirm()]}>{label}</button>
+                    <button onClick={() => setAsking(false)}>Keep</button>
+                </div>
+            )}
+        </>
+    );
+}
+
 export const Outcome = ({ of: { isBusy, done, error } }) => (
     <div role="status">
         {isBusy && <p class="note waiting">Signing. If your key has a passphrase, enter it in the terminal that runs <code>katydid web</code>.</p>}
-        {done && <p class="note good"><Sentence text={done} /></p>}
+        {done && <p class="note good lines"><Sentence text={done} /></p>}
         {error && <p class="note bad lines"><Sentence text={error.status ? error.message : "The node is not responding; the change may or may not have been applied."} /></p>}
     </div>
 );

@@ -5,10 +5,15 @@
 // A view is a component with the props { route, status }, where status is the useQuery result for /v1/status.
 import "./page.css";
 import "./views.css";
+import "./job.css";
+import "./log.css";
+import "uplot/dist/uPlot.min.css";
 import { render } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { getToken, itemsOf, setToken, watchToken } from "./api.js";
+import { Batches } from "./batches.jsx";
 import { Edit } from "./edit.jsx";
+import { Graph } from "./graph.jsx";
 import { Jobs } from "./jobs.jsx";
 import { connect, nowMs, setNode, useQuery, useLostMs } from "./live.js";
 import { Nodes } from "./nodes.jsx";
@@ -25,9 +30,11 @@ const VIEWS = {
     now: { title: "Overview", View: Overview },
     timeline: { title: "Timeline", View: Timeline },
     jobs: { title: "Jobs", View: Jobs },
+    batches: { title: "Batches", View: Batches },
     nodes: { title: "Nodes", View: Nodes },
     settle: { title: "Conflicts", View: Conflicts },
     run: { below: "timeline", View: Run },
+    graph: { below: "jobs", View: Graph },
     edit: { below: "jobs", View: Edit },
 };
 

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, itemsOf } from "./api.js";
 import { endOf } from "./findings.jsx";
 import { nowMs, useLoad } from "./live.js";
-import { JobLink, NodeLink, Relative, State, Table } from "./components.jsx";
+import { JobLink, NodeLink, Relative, Sentence, State, Table } from "./components.jsx";
 import { linkToRun } from "./route.js";
 import { SIGNS, count, duration, stateOf, time, toneOf } from "./format.js";
 
@@ -30,7 +30,7 @@ export const RunTable = ({ runs, hasJob }) => (
     <Table rows={runs} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
-        ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet">{remarkOf(run)}</span></>],
+        ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet"><Sentence text={remarkOf(run)} /></span></>],
         ["Node", (run) => (run.task_count ? count(run.task_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />

@@ -6,12 +6,13 @@ import { ask, itemsOf, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
+import { Outcome, useOperator, useSigning } from "./operator.jsx";
 import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { count, duration, outcomeOf, shortJob, size, stateOf, time } from "./format.js";
+import { canRetry, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time } from "./format.js";
 
-// Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running)
-// and `duplicates` (all runs of the due time, if there were several).
+// Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running),
+// `parent` (the run, if `row` is a task) and `duplicates` (all runs of the due time, if there were several).
 async function loadRun(job, { at_ms, run }, signal) {
     const runs = async (parameters) => runsWithTasks(await ask("/v1/runs", { job, ...parameters }, { signal }));
     const dueMs = at_ms ?? (run && (await runs({ run }))[0]?.due_ms);
@@ -21,7 +22,8 @@ async function loadRun(job, { at_ms, run }, signal) {
     const duplicates = rows.some((row) => row.duplicate_count) ? await runs({ ...window, duplicates: true }) : [];
     const retries = await loadRetries(rows, signal), named = run && [...rows, ...duplicates, ...retries].find((row) => row.run?.startsWith(run));
     const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.task === row?.task);
-    return { ...answer, why, row, retry, duplicates: duplicates.filter((one) => one.task === row?.task || row?.task_count) };
+    const parent = rows.find((one) => one.tasks.includes(row));
+    return { ...answer, why, row, parent, retry, duplicates: duplicates.filter((one) => one.task === row?.task || row?.task_count) };
 }
 
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
@@ -85,7 +87,26 @@ function EventLog({ lines, why, now }) {
     );
 }
 
-function RunDetails({ answer, named }) {
+// A run on every node has no id, so it is retried through one of its tasks, and cancelled with all runs of its job.
+function Actions({ job, answer: { why, row, parent, retry } }) {
+    const session = useOperator(), signing = useSigning();
+    if (!row || !session?.canSign) return null;
+    const run = (retry ?? row).run, failed = parent?.run ?? row.run ?? why.tasks.find((task) => task.run && canRetry(task))?.run;
+    const on = parent && !parent.run ? row.node : undefined;
+    const cancel = () => signing.sign("cancel", run ? { run } : { job }, "Requested the cancellation.");
+    const repeat = () => signing.sign("retry", { run: failed, on }, "Requested a retry.", () => linkTo("jobs", job));
+    return (
+        <>
+            <div class="tools">
+                {!isFinal(row) && <button onClick={cancel}>{run ? "Cancel run" : `Cancel all runs of ${job}`}</button>}
+                {canRetry(row) && failed && <button onClick={repeat}>{on ? `Retry on ${on}` : row.task_count || row.is_task ? "Retry failed tasks" : "Retry"}</button>}
+            </div>
+            <Outcome of={signing} />
+        </>
+    );
+}
+
+function RunDetails({ job, answer, named }) {
     const { why, row, retry, duplicates } = answer, now = useNow(), { reason } = row ?? why;
     const outcome = row ? stateOf(row) : why.retrying ? "retrying" : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
     const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.task_count && (row?.started_ms > 0 || isOther);
@@ -97,14 +118,15 @@ function RunDetails({ answer, named }) {
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
             {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
-            <div class={hasLog ? "columns around" : "columns"}>
+            <Actions key={run} job={job} answer={answer} />
+            {hasLog && (
+                <Log key={`log ${run}`} job={job} run={run} name={`${job}-${run.slice(0, 8)}`} outcome={row ? outcomeOf(row) : outcome}
+                    title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"} sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
+            )}
+            <div class="columns">
                 <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
                     <Facts facts={factsOf(answer, now)} />
                 </Section>
-                {hasLog && (
-                    <Log key={run} run={run} outcome={row ? outcomeOf(row) : outcome} title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"}
-                        sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
-                )}
                 <div>
                     <Runs title="Duplicate runs" aside={count(duplicates.length, "run")} rows={duplicates} shown={row?.run} now={now} />
                     <Runs title="Tasks" rows={why.tasks} shown={row?.run} now={now} />
@@ -122,7 +144,7 @@ export function Run({ route: { subject, query } }) {
     dueMs.current = asked.answer?.why.due_ms;
     return (
         <>
-            {asked.answer ? <RunDetails answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
+            {asked.answer ? <RunDetails job={job} answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
             <LoadState of={asked} />
         </>
     );

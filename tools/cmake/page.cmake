@@ -1,8 +1,8 @@
 # page.cmake - builds the web page (node/page) into the library `page`, which implements node/io/http/assets.h.
 #
 # npm installs the locked packages into <build>/page whenever the lock file changes, without running their scripts:
-# preact (MIT; the only one included in the binary), esbuild for bundling (MIT), and playwright-core for browser tests
-# (Apache-2.0). Sets page_left_out to the reason why the page is omitted, or to "".
+# the page's libraries (see ARCHITECTURE.md), which are included in the binary; esbuild for bundling (MIT); and playwright-core
+# for browser tests (Apache-2.0). Sets page_left_out to the reason why the page is omitted, or to "".
 set(KATYDID_PAGE AUTO CACHE STRING "build the web page: ON, OFF, or AUTO (only if npm can fetch its dependencies)")
 set(page_source "${CMAKE_SOURCE_DIR}/node/page")
 set(page_folder "${CMAKE_BINARY_DIR}/page")

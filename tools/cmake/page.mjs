@@ -2,11 +2,19 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { basename } from "node:path";
 
 const [source, folder] = process.argv.slice(2);
 const esbuild = createRequire(`${folder}/`)("esbuild");
-const licence = readFileSync(`${folder}/node_modules/preact/LICENSE`, "utf8");
 
+// Returns the licence texts of all packages that are bundled into the page.
+function licences() {
+    const { packages } = JSON.parse(readFileSync(`${source}/package-lock.json`));
+    return Object.entries(packages).filter(([path, { dev }]) => path && !dev).map(([path, { version }]) =>
+        `==== ${path.replace("node_modules/", "")} ${version} ====\n\n${readFileSync(`${folder}/${path}/LICENSE`)}\n`).join("");
+}
+
+// Returns page.js, page.css, and one file for each module that is loaded with import().
 async function bundle() {
     const { outputFiles } = await esbuild.build({
         absWorkingDir: source,
@@ -15,14 +23,16 @@ async function bundle() {
         outdir: folder,
         write: false,
         bundle: true,
+        splitting: true,
+        chunkNames: "[name]",
         minify: true,
         format: "esm",
         target: ["es2020", "safari15"],
         jsx: "automatic",
         jsxImportSource: "preact",
-        footer: { js: `/* Contains Preact.\n${licence}*/` },
+        footer: { js: "/* Third-party licences: licenses.txt */" },
     });
-    return (suffix) => outputFiles.find((file) => file.path.endsWith(suffix)).contents;
+    return outputFiles;
 }
 
 // Use gzip for reproducible output; that of node's zlib depends on its version and on the CPU.
@@ -32,8 +42,8 @@ const made = await bundle().catch(() => process.exit(1)); // esbuild has already
 const assets = [
     ["/", "text/html; charset=utf-8", false, readFileSync(`${source}/index.html`)],
     ["/icon.svg", "image/svg+xml", false, readFileSync(`${source}/icon.svg`)],
-    ["/page.js", "text/javascript; charset=utf-8", true, pack(made(".js"))],
-    ["/page.css", "text/css; charset=utf-8", true, pack(made(".css"))],
+    ["/licenses.txt", "text/plain; charset=utf-8", true, pack(licences())],
+    ...made.map(({ path, contents }) => [`/${basename(path)}`, `text/${path.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`, true, pack(contents)]),
 ];
 writeFileSync(`${folder}/page.c`, [
     '#include "node/io/http/assets.h"',

@@ -80,7 +80,7 @@ def component_of(item, licence):
 def page_component_of(name, entry):
     digest = base64.b64decode(entry["integrity"].removeprefix("sha512-")).hex()
     return {"type": "library", "bom-ref": name, "name": name, "version": entry["version"],
-            "purl": f"pkg:npm/{name}@{entry['version']}", "licenses": [{"expression": entry["license"]}],
+            "purl": f"pkg:npm/{name.replace('@', '%40')}@{entry['version']}", "licenses": [{"expression": entry["license"]}],
             "hashes": [{"alg": "SHA-512", "content": digest}]}
 
 

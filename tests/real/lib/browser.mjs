@@ -26,6 +26,11 @@ const commands = {
         await session.send("Network.enable");
     },
     received: () => received,
+    async download(selector, path) {
+        const [download] = await Promise.all([page.waitForEvent("download"), page.click(selector)]);
+        await download.saveAs(path);
+        return download.suggestedFilename();
+    },
     key: (name) => page.keyboard.press(name),
     type: (text) => page.keyboard.type(text),
     texts: (selector) => page.evaluate((all) => [...document.querySelectorAll(all)].map((one) => one.innerText), selector),

@@ -60,6 +60,13 @@ class Browser:
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.text('body')[:3000]}\n{self.faults()}") from None
 
+    def fits_a_phone(self):
+        """Returns whether the current view needs no sideways scrolling on a screen of 390 pixels."""
+        self.page("setViewportSize", {"width": 390, "height": 844})
+        width = self.page("evaluate", "document.documentElement.scrollWidth")
+        self.page("setViewportSize", {"width": 1280, "height": 800})
+        return width <= 390
+
     def faults(self):
         """Returns the console errors (including CSP violations), dialogs and foreign requests since the last call."""
         return self.call("faults")

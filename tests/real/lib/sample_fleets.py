@@ -1,4 +1,6 @@
-# sample_fleets.py - realistic example fleets: a small one (empty, then healthy, then failing) and a large one.
+# sample_fleets.py - realistic example fleets: a small one (empty, then healthy, then failing), a large one, and one
+# with dependencies and fan-outs.
+import pathlib
 import subprocess
 import time
 
@@ -41,11 +43,14 @@ class Home:
     def sees_all_at_work(self, node):
         return [row["state"] == "alive" and row["accepts_work"] and row["clock_trusted"] for row in node.ask("members")["items"]] == [True] * 3
 
-    def make_healthy(self):
+    def add_nodes(self):
         self.pi, self.shed = (self.fleet.join(name, self.nas, "--label", "role=sensor", start=False) for name in ("pi", "shed"))
         for node in (self.pi, self.shed):
             node.start("--no-beacon")
         fleet.wait_each([self.nas, self.pi, self.shed], self.sees_all_at_work, 60, "all nodes accept work")
+
+    def make_healthy(self):
+        self.add_nodes()
         weekday = time.strftime("%a", time.gmtime(time.time() + 3 * 86400)).lower()  # never due during a test
         self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", weekday, self.fleet.path("offline")))
         for job in ("report", "upload"):
@@ -111,3 +116,45 @@ class Works:
 
     def wait_for(self, count, state):
         fleet.wait_until(lambda: [row["state"] for row in self.first.ask("members")["items"]].count(state) == count, 120, f"{count} are {state}")
+
+
+PIPELINE_JOBS = r"""katydid: 1
+defaults: {%(user)s}
+jobs:
+  snapshot: {prefer: pi, shell: 'sleep $(cat %(delay)s 2>&- || echo 0)'}
+  photos: {after: snapshot, shell: "true"}
+  documents: {after: snapshot, shell: "true"}
+  prune: {after: {jobs: [photos, documents]}, shell: "true"}
+  upload: {after: prune, node: nas, shell: "while test -e %(hold)s; do sleep 0.2; done"}
+  send-mail: {after: {jobs: [upl*], outcome: not-ok}, shell: "true"}
+  firmware: {rolling: {batch: 1, canary: 1}, shell: "test ! -s %(broken)s"}
+  verify-disk:
+    spread: all
+    shell: |
+      printf '\033[1mchecking %%s\033[0m\n' "$KATYDID_NODE"
+      for disk in a b c d e f; do printf '/dev/sd%%s: \033[32mpassed\033[0m, \033[38;5;33m34 C\033[0m\n' $disk; done
+      grep -qw "$KATYDID_NODE" %(broken)s || exit 0
+      printf '/dev/sdg: \033[1;31mFAILED\033[0m with \033[30;43m12\033[0m bad sectors\n' >&2; exit 1
+"""
+
+
+class Pipeline:
+    """Three nodes with a chain of dependencies, a rollout, and a job on every node. Three files control
+    the jobs: `delay` has the seconds that snapshot takes, `hold` keeps upload running, and `broken` names the nodes on which
+    verify-disk fails. The rollout fails unless that list is empty."""
+
+    def __init__(self, machines):
+        home = Home(machines)
+        home.add_nodes()
+        self.nas, self.pi, self.shed = home.nas, home.pi, home.shed
+        paths = {name: pathlib.Path(machines.path(name)) for name in ("delay", "hold", "broken")}
+        self.delay, self.hold, self.broken = paths.values()
+        self.broken.write_text("shed")
+        self.nas.run("apply", "-", stdin=PIPELINE_JOBS % {"user": "user: root" if fleet.USER else "", **paths})
+        fleet.wait_each([self.pi, self.shed], lambda node: node.status()["table_digest"] == self.nas.status()["table_digest"], 30, "all nodes have the jobs")
+
+    def submit(self, name, count):
+        """Submits a batch. Its task 2 fails if `broken` names a node, and its last task waits while `hold` exists."""
+        command = f'echo "rendering $1"; case $1 in frame-2) test ! -s {self.broken};; frame-{count}) while test -e {self.hold}; do sleep 0.2; done; esac'
+        self.nas.run("submit", "--batch", name, "--each-line", "-", *fleet.USER, "--shell", command,
+                     stdin="".join(f"frame-{number + 1}\n" for number in range(count)))

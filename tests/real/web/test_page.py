@@ -15,6 +15,7 @@ import fleet_case
 import timeline
 
 HOSTILE = "<img src=//evil.example/x onerror=alert(1)><script>alert(2)</script>"
+SAVE = "button:text-is('Save')"
 FULL = fleet.count(0, 1)
 
 
@@ -38,9 +39,7 @@ class Page(fleet_case.FleetCase):
         self.fail(f"the keyboard does not reach {text}")
 
     def assert_fits_a_phone(self):
-        self.tab.page("setViewportSize", {"width": 390, "height": 844})
-        self.assertLessEqual(self.tab.page("evaluate", "document.documentElement.scrollWidth"), 390)
-        self.tab.page("setViewportSize", {"width": 1280, "height": 800})
+        self.assertTrue(self.tab.fits_a_phone())
 
 
 class OneFleet(Page):
@@ -159,7 +158,7 @@ class OneFleet(Page):
         self.nas.run("run", "again")
         tab.go("#/timeline?span_ms=60000&job=again")
         tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*retry")})
-        tab.wait("main", "running .*, retry .*Log .* second")
+        tab.wait("main", "running .*Log .* second .*, retry ")
         tab.page("click", ".event-log a[href*='run=']")
         tab.wait("main", "retrying . exit 1 A retry is running on pi")
         tab.go("#/jobs?search=again")
@@ -269,8 +268,8 @@ class OneFleet(Page):
         other = tab.wait("[aria-label='Conflicting version']", r"every: \D*(\d+m)")[1]
         tab.page("click", "text=Edit this version")
         tab.wait(".difference div", rf"^\+ every: \D*{other}")
-        tab.page("click", "text=Sign as")
-        tab.wait("[role=status]", "Signed")
+        tab.page("click", SAVE)
+        tab.wait("[role=status]", "Saved")
         self.assertRegex(self.nas.run("show", "report", status=None).stdout, rf"\A\s*report:\s+every: \D*{other}")
         tab.go("#/settle")
         tab.wait("[aria-label='Edit conflicts']", "No job has conflicting edits")
@@ -286,11 +285,11 @@ class OneFleet(Page):
         tab.page("click", "text=Run now")
         tab.wait("[aria-label=Runs] tr", "ok nas")
         tab.page("click", "text=Edit")
-        text = tab.page("inputValue", "textarea")
-        tab.page("fill", "textarea", text.replace("0 3 1", "0 33 1"))
+        text = tab.page("inputValue", "[name=yaml]")
+        tab.page("fill", "[name=yaml]", text.replace("0 3 1", "0 33 1"))
         tab.wait("[role=alert]", r"line \d+: .*33")
-        self.assertTrue(tab.page("isDisabled", "text=Sign as"))
-        tab.page("fill", "textarea", text.replace("0 3 1", "30 4 2"))
+        self.assertTrue(tab.page("isDisabled", SAVE))
+        tab.page("fill", "[name=yaml]", text.replace("0 3 1", "30 4 2"))
         tab.wait(".explanation", "04:30")
         tab.wait(".difference div", r"^- cron: .?0 3 1.*\n\+ cron: .?30 4 2")
         tab.wait(".difference .good", r"\A\+ cron")
@@ -299,13 +298,13 @@ class OneFleet(Page):
         tab.page("click", "text=Compare with latest")
         tab.wait(".difference div", "^- note: .*of a colleague")
         self.assertIn("0 3 1", shown())
-        tab.page("click", "text=Sign as")
-        tab.wait("[role=status]", "Signed")
+        tab.page("click", SAVE)
+        tab.wait("[role=status]", "Saved")
         self.assertIn("30 4 2", shown())
         tab.go("#/edit")
         tab.wait(".explanation", "^hello")
-        tab.page("click", "text=Sign as")
-        tab.wait("[role=status]", "Signed")
+        tab.page("click", SAVE)
+        tab.wait("[role=status]", "Saved")
         self.nas.run("show", "hello")
 
     def check_malicious_agent(self):

@@ -103,6 +103,7 @@ class Signing(fleet_case.FleetCase):
         for path, body, status in (("run", {"job": "--help"}, 400), ("run", {"job": 1}, 400), ("run", "[]", 400),
                                    ("run", {"job": "slow", "run": "slow"}, 400), ("apply", {"text": TEXT}, 400),
                                    ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),
+                                   ("delete", {"job": "*"}, 400), ("delete", {"batch": "slow"}, 400), ("retry", {"batch": "--help"}, 400),
                                    ("job?job=none", None, 404)):
             self.assertTrue(web.ask(f"/person/{path}", body, status)["end"]["text"])
         self.assertIn("only these string fields", web.ask("/person/cancel", {"job,run": "slow"}, 400)["end"]["text"])

@@ -45,7 +45,9 @@ static void on_alloc(uv_handle_t *pipe, size_t wanted, uv_buf_t *ret_memory)
 static void on_read(uv_stream_t *pipe, ssize_t size, const uv_buf_t *memory)
 {
     struct buffer *text = text_of((uv_handle_t *)pipe);
-    (void)memory;
+    const struct web_child *child = pipe->data;
+    if (size > 0 && child->echoes_output && text == &child->out)
+        fwrite(memory->base, 1, (size_t)size, stderr);
     if (size < 0)
         close_once(pipe);
     else

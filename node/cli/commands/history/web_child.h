@@ -13,6 +13,7 @@ enum { WEB_CHILD_OUTPUT_MAX = 1024 * 1024 };
 struct web_child {
     // Called once from the loop after all handles are closed. The struct may then be freed or reused.
     void (*ended)(struct web_child *child);
+    bool echoes_output;     // set by the caller: also copy stdout to our stderr as it arrives
     int status;             // a command_status; COMMAND_FAILED if the child was killed or did not start
     struct buffer out, err; // owned: stdout and stderr, NUL-terminated once the child has ended
     uv_process_t process;

@@ -23,6 +23,7 @@ struct action {
     // `command` is the katydid command to run. `required` and `allowed` are comma-separated lists of request
     // fields. A request must have at least one of the `required` fields.
     const char *command, *required, *allowed;
+    const char *batch_option; // makes the command act on the batch that the field `batch` names
 };
 
 struct web_signing_call {
@@ -242,36 +243,57 @@ static void begin_apply(struct web_signing_call *call)
     start_apply(call, field(call, "text"), true, sign_text);
 }
 
-static void begin_command(struct web_signing_call *call)
+// Runs the action's command on the run, batch or job of the request. `format_option` may be NULL.
+static void start_command(struct web_signing_call *call, const char *format_option)
 {
-    const char *target = field(call, "run") ? field(call, "run") : field(call, "job");
+    const char *batch = field(call, "batch"), *run = field(call, "run");
+    const char *target = batch ? batch : run ? run : field(call, "job");
     struct words words = words_of(call, call->action->command, target);
-    add_word(&words, "--json");
+    if (format_option)
+        add_word(&words, format_option);
+    if (batch)
+        add_word(&words, call->action->batch_option);
     add_option(&words, "--for", field(call, "for"));
     add_option(&words, "--note", field(call, "note"));
-    print_notice("signing for the web page: %s %s", call->action->command, target);
+    add_option(&words, "--on", field(call, "on"));
+    print_notice("signing for the web page: %s %s%s", call->action->command, batch ? "batch " : "", target);
     start(call, &words, NULL, reply_done);
+}
+
+static void begin_command(struct web_signing_call *call)
+{
+    start_command(call, "--json");
+}
+
+// A retry signs data and arguments that the agent supplies. The command prints them first, so its output goes
+// to the terminal.
+static void begin_retry(struct web_signing_call *call)
+{
+    call->child.echoes_output = true;
+    start_command(call, NULL);
 }
 
 // ---- requests ----
 
 static const struct action ACTIONS[] = {
-    {"/person/me", "GET", false, begin_me, NULL, "", ""},
-    {"/person/job", "GET", false, begin_job, NULL, "job", "job"},
-    {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job"},
-    {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job"},
-    {"/person/run", "POST", true, begin_command, "run", "job", "job"},
-    {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note"},
-    {"/person/resume", "POST", true, begin_command, "resume", "job", "job"},
-    {"/person/cancel", "POST", true, begin_command, "cancel", "job,run", "job,run"},
+    {"/person/me", "GET", false, begin_me, NULL, "", "", NULL},
+    {"/person/job", "GET", false, begin_job, NULL, "job", "job", NULL},
+    {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job", NULL},
+    {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job", NULL},
+    {"/person/run", "POST", true, begin_command, "run", "job", "job", NULL},
+    {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note", NULL},
+    {"/person/resume", "POST", true, begin_command, "resume", "job", "job", NULL},
+    {"/person/cancel", "POST", true, begin_command, "cancel", "job,run,batch", "job,run,batch", "--batch"},
+    {"/person/retry", "POST", true, begin_retry, "retry", "job,run,batch", "job,run,batch,on", "--failed"},
+    {"/person/delete", "POST", true, begin_command, "rm", "job", "job", NULL},
 };
 
-// Validates a request field. Job and run names become positional arguments, so they must not look like
-// options. Other values follow their option and are only limited in length.
+// Validates a request field. Job, run and batch names become positional arguments, so they must not look like
+// options or patterns. Other values follow their option and are only limited in length.
 static bool is_valid_field(const char *name, const char *value)
 {
     char namespace_name[NAME_SIZE], job[NAME_SIZE];
-    if (strcmp(name, "job") == 0 || strcmp(name, "run") == 0)
+    if (name_is_listed(name, "job,run,batch"))
         return name_split_job(value, namespace_name, job);
     return strcmp(name, "text") == 0 || strlen(value) <= WORD_SIZE_MAX;
 }

@@ -16,7 +16,10 @@
 //                             or is "" for a new job. Refused if the job has changed since. Resolves the
 //                             job's conflicts, even if the text is unchanged
 //   POST /person/run, /pause, /resume   {"job"}; pause also takes "for" ("2h") and "note"
-//   POST /person/cancel       {"run"} or {"job"}
+//   POST /person/cancel       {"run"}, {"job"} or {"batch"}
+//   POST /person/retry        {"run"} or {"job"}, optionally with "on" (a node); or {"batch"}, for its failed
+//                             tasks. "done" is null in the reply
+//   POST /person/delete       {"job"}
 //
 // Endpoints that sign reply with {"done": the command's --json output, "said": its warnings}. Errors have the
 // usual form, {"end": {"text"}}, with status 400, 404, 409, 429, or 503 if no agent is running.
