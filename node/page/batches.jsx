@@ -23,7 +23,7 @@ const Progress = ({ batch }) => (
         <div class="progress" role="progressbar" aria-label="Finished tasks" aria-valuenow={endedCountOf(batch)} aria-valuemax={batch.task_count}>
             {COUNTS.map(([key, , tone]) => tone && batch[key] > 0 && <span class={tone} style={{ width: `${100 * batch[key] / batch.task_count}%` }} />)}
         </div>
-        <div class="quiet counts">{COUNTS.filter(([key]) => batch[key]).map(([key, word]) => `${number(batch[key])} ${word}`).join(", ")}</div>
+        <div class="quiet counts">{COUNTS.filter(([key]) => batch[key]).map(([key, word]) => `${number(batch[key])}\u00a0${word}`).join(", ")}</div>
     </>
 );
 

@@ -2,7 +2,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { nowMs, useNow } from "./live.js";
 import { linkTo } from "./route.js";
-import { SIGNS, relative, time, toneOf } from "./format.js";
+import { SIGNS, relative, time, toneOf, transientPrefixOf } from "./format.js";
 
 // Shows an outcome or state as a coloured symbol and word.
 export const State = ({ word, tone = toneOf(word) }) => (
@@ -11,8 +11,14 @@ export const State = ({ word, tone = toneOf(word) }) => (
 
 // Links to a job or node. Only long names may wrap, because tables squeeze any column that can wrap.
 const Name = ({ view, name }) => <a class={name.length <= 14 ? "tight" : undefined} href={linkTo(view, name)}>{name}</a>;
-export const JobLink = ({ job }) => <Name view="jobs" name={job} />;
 export const NodeLink = ({ name }) => (name ? <Name view="nodes" name={name} /> : null);
+
+// The hidden jobs that carry the tasks of a batch link to that batch.
+export function JobLink({ job }) {
+    const prefix = transientPrefixOf(job);
+    if (!prefix) return <Name view="jobs" name={job} />;
+    return /(^|\/)exec$/.test(prefix) ? <a href={linkTo("jobs", job)}>{prefix}</a> : <a href={linkTo("batches", prefix)}>batch {prefix}</a>;
+}
 
 // Shows a relative time. With `isAhead`, a time up to 10 s in the past reads "now" while fresh data is on its way.
 export function Relative({ atMs, isAhead }) {

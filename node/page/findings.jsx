@@ -1,7 +1,7 @@
 // findings.jsx - problems that need attention, as listed by `katydid status`, each with a link to its job or node.
 import { itemsOf } from "./api.js";
 import { useQuery } from "./live.js";
-import { Linked, NodeLink, Relative } from "./components.jsx";
+import { Linked, NodeLink, Relative, Sentence } from "./components.jsx";
 import { linkTo, linkToRun } from "./route.js";
 import { count, isFailure, isFinal, number, some } from "./format.js";
 
@@ -18,7 +18,7 @@ function LastFailure({ job }) {
     return run && isFailure(run.outcome) && (
         <div class="quiet">
             {run.outcome} <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
-            {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and events</a>
+            {run.reason && <Sentence text={`: ${run.reason}`} />} · <a class="tight" href={linkToRun(run)}>log and events</a>
         </div>
     );
 }

@@ -8,6 +8,8 @@ export const number = (value) => value.toLocaleString("en-US");
 export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
 // The API omits the default namespace; names in addresses may still include it.
 export const shortJob = (job) => job.replace(/^main\//, "");
+// Returns the batch name or "exec" for a transient job (proto/record/transient_job.h), and otherwise undefined.
+export const transientPrefixOf = (job) => /^(.+)\.\w{8}\.tmp\d{6}$/.exec(job)?.[1];
 
 // Formats a duration with at most `parts` units: "2h 5m", or "2h" if parts is 1.
 export function duration(ms, parts = 2) {

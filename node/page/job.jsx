@@ -10,7 +10,7 @@ import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { Trends } from "./trends.jsx";
-import { canRetry, isFinal, shortJob, time } from "./format.js";
+import { canRetry, isFinal, shortJob, time, transientPrefixOf } from "./format.js";
 
 const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
@@ -49,6 +49,8 @@ function Actions({ job, runs, running, session }) {
     const signing = useSigning(), { name } = job, [last] = runs;
     const remove = () => signing.sign("delete", { job: name }, `Deleted ${name}.`, () => linkTo("jobs"));
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
+    const cancel = <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>Cancel runs</button>;
+    if (transientPrefixOf(name)) return session?.canSign && <><div class="tools">{cancel}</div><Outcome of={signing} /></>;
     if (!session?.canSign) return <ReadOnly session={session} command={`katydid edit ${name}`} />;
     return (
         <>
@@ -58,7 +60,7 @@ function Actions({ job, runs, running, session }) {
                     {job.paused ? "Resume" : "Pause"}
                 </button>
                 <a class="button" href={linkTo("edit", name)}>Edit</a>
-                <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>Cancel runs</button>
+                {cancel}
                 {last?.reason_clauses.some(({ code }) => code === "rollout_stopped")
                     ? <button onClick={act("resume", "Requested that the rollout continues.")}>Continue rollout</button>
                     : <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}

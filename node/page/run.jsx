@@ -9,7 +9,7 @@ import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, 
 import { Outcome, useOperator, useSigning } from "./operator.jsx";
 import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { canRetry, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time } from "./format.js";
+import { canRetry, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time, transientPrefixOf } from "./format.js";
 
 // Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running),
 // `parent` (the run, if `row` is a task) and `duplicates` (all runs of the due time, if there were several).
@@ -99,7 +99,7 @@ function Actions({ job, answer: { why, row, parent, retry } }) {
         <>
             <div class="tools">
                 {!isFinal(row) && <button onClick={cancel}>{run ? "Cancel run" : `Cancel all runs of ${job}`}</button>}
-                {canRetry(row) && failed && <button onClick={repeat}>{on ? `Retry on ${on}` : row.task_count || row.is_task ? "Retry failed tasks" : "Retry"}</button>}
+                {canRetry(row) && failed && !transientPrefixOf(job) && <button onClick={repeat}>{on ? `Retry on ${on}` : row.task_count || row.is_task ? "Retry failed tasks" : "Retry"}</button>}
             </div>
             <Outcome of={signing} />
         </>

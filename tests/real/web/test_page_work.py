@@ -83,6 +83,12 @@ class Work(fleet_case.FleetCase):
         self.click("Edit")
         tab.page("click", "[aria-label^='Remove the trigger']")
         self.assertEqual(self.save("lab/new")["triggers"], [])
+        self.nas.run("hook", "add", "lab/new")
+        triggers = self.nas.ask("show", "lab/new", status=None)["triggers"]
+        self.click("Edit")
+        self.fill(note="has a webhook")
+        tab.wait(".difference div", r"\A\+ note: .*\Z")
+        self.assertEqual(self.save("lab/new")["triggers"], triggers)
 
     def check_unknown_keys_survive(self):
         tab = self.tab
@@ -203,7 +209,8 @@ class Work(fleet_case.FleetCase):
         self.sample.submit("render", 5)
         tab.wait("tr", "^render . ?running 3 ok, 1 failed, 1 running")
         self.assertEqual([self.attributes(".progress", name) for name in ("aria-valuenow", "aria-valuemax")], [["4"], ["5"]])
-        self.click("render")
+        tab.go("#/now")
+        self.click("batch render")
         tab.wait("tbody tr", r"\A2 frame-2 . ?failed exit 1 .*\Z")
         self.assertTrue(tab.fits_a_phone())
         self.click("2")
