@@ -248,7 +248,7 @@ export function Timeline({ route: { query } }) {
             <Summary history={history} incidents={incidents} window={window} only={query.node} />
             <Legend theme={theme} />
             <p class="quiet small">
-                A gap does not always mean that nothing was due. By default, a job keeps its last 100 runs for 30 days,
+                A gap does not always mean that nothing was due. By default, a job keeps its last 10,000 runs for 30 days,
                 and the skipped runs of a suspended job appear with a delay.
             </p>
             <p class="quiet small wide">Drag to pan, scroll to zoom, click a run to open it or a name to filter. Keys: {KEYS}</p>

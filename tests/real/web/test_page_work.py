@@ -1,5 +1,6 @@
 # test_page_work.py - working in the web page, in a real browser: the job form, the graph, plots, the grid of nodes, logs,
 # batches, and the actions that sign.
+import getpass
 import json
 import sys
 
@@ -40,8 +41,9 @@ class Work(fleet_case.FleetCase):
         self.web = http_client.by_web(self.nas)
         self.addCleanup(self.web.close)
         self.tab.open(self.web)
-        for check in (self.check_new_job, self.check_unknown_keys_survive, self.check_delete, self.check_graph, self.check_plots,
-                      self.check_grid, self.check_log, self.check_batches, self.check_first_views, self.check_offline_node):
+        for check in (self.check_new_job, self.check_script_and_stream, self.check_unknown_keys_survive, self.check_delete,
+                      self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
+                      self.check_first_views, self.check_offline_node):
             with self.subTest(check.__name__):
                 check()
                 self.assertEqual(self.tab.faults(), [])
@@ -89,6 +91,17 @@ class Work(fleet_case.FleetCase):
         self.fill(note="has a webhook")
         tab.wait(".difference div", r"\A\+ note: .*\Z")
         self.assertEqual(self.save("lab/new")["triggers"], triggers)
+
+    def check_script_and_stream(self):
+        tab = self.tab
+        tab.go("#/edit")
+        self.fill(name="bridge", node="nas", user=getpass.getuser(), shell='echo "$1 $KATYDID_EVENT_DATA"\n')
+        tab.page("selectOption", "[aria-label='Kind of command']", "script")
+        tab.page("selectOption", "[aria-label='Kind of trigger']", "stream")
+        self.fill(args="the door", stream="echo opened; sleep 600")
+        self.save("bridge")
+        tab.page("click", "td.when a")
+        tab.wait(".log", "the door opened")
 
     def check_unknown_keys_survive(self):
         tab = self.tab
