@@ -1,7 +1,6 @@
 # test_notify.py - alert channels with real agents and real servers: HTTP, SMTP, and msmtp as sendmail.
 import email
 import email.policy
-import http.server
 import json
 import logging
 import os
@@ -18,6 +17,7 @@ from aiosmtpd.smtp import AuthResult
 
 import fleet
 import fleet_case
+from web_receiver import Web
 
 NASTY = (r"""printf 'old\none\r\n.\nBcc: x@example.org\n<!channel> ``` \033[2J\377 "$(id)" \\\n"""
          r"10%%\rrsync: connection refused\n'; exit 12")
@@ -26,38 +26,6 @@ HOOK = '''#!/bin/sh
 text=$(cat)
 (while kill -0 $PPID; do sleep 0.1; done; printf '%s\\n' "$KATYDID_NEWS_KIND $KATYDID_NEWS_SUBJECT: $1" "$text") >> FILE 2>/dev/null &
 '''
-
-
-class Web(http.server.ThreadingHTTPServer):
-    """An HTTP server that records requests and responds with `status`."""
-    def __init__(self, tls=None):
-        super().__init__(("127.0.0.1", 0), WebHandler)
-        self.got, self.status = [], 200
-        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_address[1]}"
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
-        threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
-
-    def at(self, path):
-        return [request for request in self.got if request["path"] == path]
-
-    def titles(self, path="/topic"):
-        return [request["headers"]["Title"] for request in self.at(path)]
-
-
-class WebHandler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-        status = self.server.status
-        if status == 200:
-            self.server.got.append({"method": self.command, "path": self.path, "headers": self.headers, "body": body})
-        self.send_response(status)
-        self.end_headers()
-
-    do_GET = do_POST
-
-    def log_message(self, *_):
-        pass
 
 
 class Mail:
