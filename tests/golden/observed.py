@@ -19,7 +19,8 @@ COMMANDS = (
     "next @daily --zone UTC", "check JOBS", "apply JOBS --dry-run", "add new USER -- env", "run new --wait", "pause new",
     "resume new", "set new --retry 1", "add fails USER -- false", "run fails --wait", "rm fails", "emit nothing",
     "label old site=attic", "invite", "show missing", "jobs --no-such-option", "set good",
-    "submit --batch tasks USER -- false", "wait tasks", "batches",
+    "submit --batch tasks USER -- false", "wait tasks", "batches", "exec USER -- true", "exec --where no=such USER -- true",
+    "hook list", "apply JOBS --dry-run --prune --exit-code",
 )
 VARYING = {"event_log", "clock_changes", "clashes", "queue", "job_health"}  # their contents depend on timing or the date
 
