@@ -81,3 +81,5 @@ jobs:
     failure_pattern: error
     output_limit: 2M
     keep: {for: 9d, runs: 25}
+  from-stream: {stream: "true", spread: all, script: "#!/bin/sh\necho\n", args: [a]}
+  service: {restart: always, spread: all, run: ["true"]}
