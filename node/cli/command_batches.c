@@ -2,7 +2,6 @@
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_keys.h"
-#include "node/cli/output/arena_text.h"
 
 static const struct command_option SUBMIT[] = {
     {"batch", "NAME", .help = "add the tasks to this batch, which is created if necessary",
@@ -21,20 +20,11 @@ static const struct command_option SUBMIT[] = {
 static const struct command_option *submit_option(size_t index)
 {
     static const char NAMES[] =
-        "shell script user directory env env-file secret time-limit output-limit node where not-node workers "
-        "priority length demand preemptible retry retry-delay on-lost group group-limit memory-limit "
-        "cpu-limit nice";
-    static struct command_option options[32];
-    static size_t count;
-    const bool is_filled = count > 0;
-    for (size_t i = 0; !is_filled && job_keys_option(i); i++) {
-        if (!arena_text_is_among(job_keys_option(i)->name, NAMES))
-            continue;
-        options[count] = *job_keys_option(i);
-        options[count].heading = count ? NULL : "For each task";
-        count++;
-    }
-    return index < count ? &options[index] : NULL;
+        "shell,script,user,directory,env,env-file,secret,time-limit,output-limit,node,where,not-node,workers,"
+        "priority,length,demand,preemptible,retry,retry-delay,on-lost,group,group-limit,memory-limit,"
+        "cpu-limit,nice";
+    static struct job_keys_subset subset = {.names = NAMES};
+    return job_keys_subset_option(&subset, index);
 }
 
 static const struct command_option BATCHES[] = {

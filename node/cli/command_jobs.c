@@ -113,20 +113,8 @@ static const struct command_option *exec_option(size_t index)
         "shell,script,user,directory,env,env-file,secret,secret-file,stdin,where,not-node,node,workers,when,"
         "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
         "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit";
-    static struct command_option options[48];
-    static size_t count;
-    const struct command_option *option;
-    const char *heading = NULL; // moves to the first option of its group that is taken
-    for (size_t i = count ? SIZE_MAX : 0; (option = job_keys_option(i)); i++) {
-        heading = option->heading ? option->heading : heading;
-        if (!name_is_listed(option->name, NAMES))
-            continue;
-        assert(count < COUNT_OF(options));
-        options[count] = *option;
-        options[count++].heading = heading;
-        heading = NULL;
-    }
-    return index < count ? &options[index] : NULL;
+    static struct job_keys_subset subset = {.names = NAMES};
+    return job_keys_subset_option(&subset, index);
 }
 
 static const struct command_option SET[] = {

@@ -527,6 +527,22 @@ const struct command_option *job_keys_option(size_t index)
     return index < count ? options[index] : NULL;
 }
 
+const struct command_option *job_keys_subset_option(struct job_keys_subset *subset, size_t index)
+{
+    const struct command_option *option;
+    const char *heading = NULL; // moves to the first option of its group that is taken
+    for (size_t i = subset->count ? SIZE_MAX : 0; (option = job_keys_option(i)); i++) {
+        heading = option->heading ? option->heading : heading;
+        if (!name_is_listed(option->name, subset->names))
+            continue;
+        assert(subset->count < COUNT_OF(subset->options));
+        subset->options[subset->count] = *option;
+        subset->options[subset->count++].heading = heading;
+        heading = NULL;
+    }
+    return index < subset->count ? &subset->options[index] : NULL;
+}
+
 static struct job_file_node *copy_node(const struct job_file_node *node, struct arena *arena)
 {
     return memcpy(arena_alloc(arena, 1, sizeof *node), node, sizeof *node);

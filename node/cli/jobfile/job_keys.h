@@ -59,6 +59,15 @@ const struct job_key *job_keys_find(const char *name);
 // Returns the command-line option number `index` of the key table, or NULL past the last. An option that
 // several rows share is counted once.
 const struct command_option *job_keys_option(size_t index);
+
+struct job_keys_subset {
+    const char *names;                 // of options, separated by commas
+    struct command_option options[48]; // filled on first use
+    size_t count;
+};
+
+// Like job_keys_option(), for a command that takes only some of the options.
+const struct command_option *job_keys_subset_option(struct job_keys_subset *subset, size_t index);
 // Expands a shorthand value into its full map, such as `retry: 3` into `retry: {times: 3}`. Any other node is
 // returned as a copy in `arena`.
 struct job_file_node *job_keys_expand(const struct job_key *key, const struct job_file_node *node,
