@@ -17,6 +17,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/change_records.h"
@@ -27,7 +28,8 @@
 #include <string.h>
 
 enum {
-    MAX_AGE_MS = 2 * 3600 * 1000, // older requests are assumed to have been executed or missed already
+    RECENT_MS = 2 * 3600 * 1000, // the outcome of a request of this age is assumed to be in the history
+    ARRIVAL_MS = 300 * 1000, // time for a request to reach a node that has returned and already runs the job
     // Wait this long after a request expires, in case another node claimed it at the last moment
     GRACE_MS = 2000,
     // For this long after a request expires unexecuted, an outcome may still be recorded for it
@@ -134,12 +136,35 @@ static void run_now(struct schedule *schedule, struct job *job, const struct tab
         schedule_run_request(schedule, job, &key.cause, start_ms(schedule, job, &row->body));
 }
 
-// The outcomes of a transient job are loaded at every start, so its requests need no limit on their age.
-static bool is_current(const struct run_request *request, int64_t wall_ms)
+// Returns true if a request from wall time `at_ms` may have run, and retention may have deleted its outcome:
+// the request is older than the history, or later runs can have displaced it.
+static bool may_be_forgotten(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {
+    const struct self *self = schedule->self;
+    const struct node_id target = jobs_target(schedule->jobs, job);
+    const uint64_t owned_ms = self->now_ms - MAX_OF(job->evidence.takeover_ms, self->booted_ms);
+    const int64_t until_ms = self->wall_ms - (int64_t)MIN_OF(owned_ms, (uint64_t)ARRIVAL_MS);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const enum ledger_status status = run_task_of_attempts(NULL, due).status;
+        const bool has_run = status != LEDGER_LOST && !ledger_status_is(status, LEDGER_IS_NOT_RUN);
+        if (has_run && node_id_equal(&due->key.target, &target) && at_ms < due->settled_ms &&
+            due->settled_ms <= until_ms)
+            return true;
+    }
+    return at_ms < jobs_retention(schedule->jobs, job->name).since_ms;
+}
+
+// Returns true if the request can still take effect. A transient job keeps all its outcomes.
+static bool is_current(const struct schedule *schedule, const struct job *job,
+                       const struct run_request *request)
+{
+    const int64_t wall_ms = schedule->self->wall_ms, at_ms = stamp_wall_ms(request->stamp);
     if (transient_is_job(request->name))
         return request->action == RUN_REQUEST_CANCEL || wall_ms <= request->not_after_ms;
-    return wall_ms <= MIN_OF(request->not_after_ms, stamp_wall_ms(request->stamp) + MAX_AGE_MS);
+    return wall_ms <= request->not_after_ms &&
+           (wall_ms <= at_ms + RECENT_MS ||
+            (request->action == RUN_REQUEST_RUN && job && !may_be_forgotten(schedule, job, at_ms)));
 }
 
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
@@ -149,7 +174,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     recovery_request_job(request, name);
     struct job *job = jobs_find(schedule->jobs, name);
     if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request) ||
-        !is_current(request, schedule->self->wall_ms))
+        !is_current(schedule, job, request))
         return;
     if (request->action == RUN_REQUEST_CANCEL) {
         const struct run_id *run = run_id_equal(&request->run, &(struct run_id){{0}}) ? NULL : &request->run;
@@ -201,6 +226,22 @@ static void close_request(struct schedule *schedule, struct job *job, const stru
         schedule_close(schedule, job, &key, LEDGER_MISSED, REASON_CONST(NO_NODE_FOR_REQUEST));
 }
 
+// Keeps the run in memory while its request is valid, so that it is neither repeated nor recorded as missed.
+static void keep_run(struct schedule *schedule, const struct table_run_request *row)
+{
+    char name[NAME_JOB_SIZE];
+    recovery_request_job(&row->body, name);
+    struct job *job = jobs_find(schedule->jobs, name);
+    if (!job)
+        return;
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .cause = row->record->id.hash};
+    struct attempts_row *due = attempts_find(&job->attempts, &key);
+    if (due)
+        due->needed_ms = row->body.not_after_ms + CLOSE_MS;
+}
+
 void manual_runs_tick(struct schedule *schedule)
 {
     for (const struct table_run_request *row = NULL;
@@ -208,6 +249,9 @@ void manual_runs_tick(struct schedule *schedule)
         const struct run_request *request = &row->body;
         int64_t over_ms = schedule->self->wall_ms - request->not_after_ms;
         char name[NAME_JOB_SIZE];
+        if (request->action == RUN_REQUEST_RUN && over_ms <= CLOSE_MS &&
+            schedule->self->wall_ms - request->not_before_ms > RECENT_MS)
+            keep_run(schedule, row);
         if (over_ms < GRACE_MS || over_ms > CLOSE_MS || table_run_request_is_denied(row))
             continue;
         recovery_request_job(request, name);

@@ -79,12 +79,13 @@ static int load_meta(struct result_set *set)
                      "FROM ("                                                                                \
                      "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM    \
                      ") d))"
-// Selects the recent items, those of unexpired events and transient jobs, and the claims that have no result.
-// For an old claim without a result, also selects the other runs and the tasks of its due time.
+// Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
+// have no result. For an old claim without a result, also selects the other runs and the tasks of its due
+// time.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR "
-    "cause IN (SELECT id FROM record WHERE kind = 80) OR (cause IS NOT NULL AND job GLOB '*.tmp*') "
+    "cause IN (SELECT id FROM record WHERE kind IN (35, 80)) OR (cause IS NOT NULL AND job GLOB '*.tmp*') "
     "OR " LACKS_RESULT ")"
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "

@@ -23,6 +23,12 @@ void sim_jobs_deinit(struct sim_jobs *jobs)
     free(jobs->signed_);
 }
 
+// A job named "patient..." needs no trigger, and its run requests are valid for days.
+static bool is_patient(const char *name)
+{
+    return strncmp(name, "patient", strlen("patient")) == 0;
+}
+
 static uint64_t next_stamp(struct sim *sim)
 {
     uint64_t stamp = (uint64_t)(sim_wall_ms(sim) + sim->jobs->ahead_ms) << 16;
@@ -197,55 +203,56 @@ static void shape_trigger(const struct sim_job *job, struct shape *shape)
 static struct definition definition_of(const struct sim_job *job, struct shape *shape)
 {
     *shape = (struct shape){.argv = {"work"}};
-    struct definition definition = {.namespace_name = "main",
-                                    .authority_number = 1,
-                                    .triggers = &shape->trigger,
-                                    .trigger_count =
-                                        !job->batch.count && (job->every_ms || !transient_is_job(job->name)),
-                                    .zone = job->zone ? job->zone : "UTC",
-                                    .argv = shape->argv,
-                                    .argument_count = 1,
-                                    .user = "nobody",
-                                    .catch_up = job->catch_up,
-                                    .catch_up_within_ms = job->catch_up_within_ms,
-                                    .catch_up_spread_ms = job->catch_up_spread_ms,
-                                    .jitter_ms = job->jitter_ms,
-                                    .blackouts = &shape->blackout,
-                                    .webhook = job->webhook,
-                                    .blackout_count = job->blackout_ms ? 1 : 0,
-                                    .not_before_ms = job->not_before_ms,
-                                    .not_after_ms = job->not_after_ms,
-                                    .max_clock_error_ms = job->max_clock_error_ms,
-                                    .busy = job->busy,
-                                    .rate = job->rate,
-                                    .on_lost = job->on_lost,
-                                    .guarantee = job->guarantee,
-                                    .when = job->when,
-                                    .spread = job->spread,
-                                    .retry_times = job->retry_times,
-                                    .retry_delay_ms = job->retry_delay_ms,
-                                    .retry_growth_milli = job->retry_growth_milli,
-                                    .retry_is_linear = job->retry_is_linear,
-                                    .retry_jitter_ms = job->retry_jitter_ms,
-                                    .total_limit_ms = job->total_limit_ms,
-                                    .pause_after = job->pause_after,
-                                    .fanout = job->parts,
-                                    .batch = job->batch,
-                                    .retry_on = job->retry_on,
-                                    .success_pattern = job->success_pattern,
-                                    .failure_pattern = job->failure_pattern,
-                                    .time_limit_ms = job->time_limit_ms,
-                                    .grace_ms = job->grace_ms,
-                                    .priority = job->priority ? job->priority + 1 : 0,
-                                    .length_ms = job->length_ms,
-                                    .wait_limit_ms = job->wait_limit_ms,
-                                    .expect_within_ms = job->expect_within_ms,
-                                    .preemptible = job->preemptible,
-                                    .demand = job->demand,
-                                    .max_parallel = job->max_parallel,
-                                    .group = job->group,
-                                    .output_limit_bytes = job->output_limit_bytes,
-                                    .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
+    struct definition definition = {
+        .namespace_name = "main",
+        .authority_number = 1,
+        .triggers = &shape->trigger,
+        .trigger_count =
+            !job->batch.count && (job->every_ms || !(transient_is_job(job->name) || is_patient(job->name))),
+        .zone = job->zone ? job->zone : "UTC",
+        .argv = shape->argv,
+        .argument_count = 1,
+        .user = "nobody",
+        .catch_up = job->catch_up,
+        .catch_up_within_ms = job->catch_up_within_ms,
+        .catch_up_spread_ms = job->catch_up_spread_ms,
+        .jitter_ms = job->jitter_ms,
+        .blackouts = &shape->blackout,
+        .webhook = job->webhook,
+        .blackout_count = job->blackout_ms ? 1 : 0,
+        .not_before_ms = job->not_before_ms,
+        .not_after_ms = job->not_after_ms,
+        .max_clock_error_ms = job->max_clock_error_ms,
+        .busy = job->busy,
+        .rate = job->rate,
+        .on_lost = job->on_lost,
+        .guarantee = job->guarantee,
+        .when = job->when,
+        .spread = job->spread,
+        .retry_times = job->retry_times,
+        .retry_delay_ms = job->retry_delay_ms,
+        .retry_growth_milli = job->retry_growth_milli,
+        .retry_is_linear = job->retry_is_linear,
+        .retry_jitter_ms = job->retry_jitter_ms,
+        .total_limit_ms = job->total_limit_ms,
+        .pause_after = job->pause_after,
+        .fanout = job->parts,
+        .batch = job->batch,
+        .retry_on = job->retry_on,
+        .success_pattern = job->success_pattern,
+        .failure_pattern = job->failure_pattern,
+        .time_limit_ms = job->time_limit_ms,
+        .grace_ms = job->grace_ms,
+        .priority = job->priority ? job->priority + 1 : 0,
+        .length_ms = job->length_ms,
+        .wait_limit_ms = job->wait_limit_ms,
+        .expect_within_ms = job->expect_within_ms,
+        .preemptible = job->preemptible,
+        .demand = job->demand,
+        .max_parallel = job->max_parallel,
+        .group = job->group,
+        .output_limit_bytes = job->output_limit_bytes,
+        .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
     snprintf(definition.name, sizeof definition.name, "%s", job->name);
     definition.needs = job->needs ? &job->needs : NULL;
     definition.need_count = job->needs != NULL;
@@ -378,10 +385,10 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
-    request.not_after_ms =
-        request.not_before_ms + (find_or_add(sim, job)->job.batch.count ? LIMIT_RUN_REQUEST_MS_MAX / 2
-                                 : transient_is_job(job)                ? 130 * 60 * 1000
-                                                                        : REQUEST_TTL_MS);
+    request.not_after_ms = request.not_before_ms + (find_or_add(sim, job)->job.batch.count || is_patient(job)
+                                                        ? LIMIT_RUN_REQUEST_MS_MAX / 2
+                                                    : transient_is_job(job) ? 130 * 60 * 1000
+                                                                            : REQUEST_TTL_MS);
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");

@@ -4,6 +4,7 @@
 
 #include "node/core/core_state.h"
 #include "node/io/store/database.h"
+#include "node/io/store/prune_storage.h"
 #include "proto/record/transient_job.h"
 
 #define START "2026-09-22 10:50:00"
@@ -64,6 +65,67 @@ static void late_nodes_run_it_once(void **state)
     scenario_end(sim);
 }
 
+// The same holds for `run --within` of an ordinary job. The node boots with a clock that is `behind_ms` slow.
+static void return_after_days(int64_t behind_ms)
+{
+    char name[NAME_SIZE];
+    struct sim *sim = scenario_begin(4, 2, START);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(1));
+    transient_name("patient", 0, sim_wall_ms(sim) + (int64_t)HOURS(120), name);
+    start(sim, (struct sim_job){.name = name, .spread = DEFINITION_SPREAD_ALL});
+    start(sim, (struct sim_job){.name = "patient-all", .spread = DEFINITION_SPREAD_ALL});
+    start(sim, (struct sim_job){.name = "patient-pinned", .node = "n2"});
+    start(sim, (struct sim_job){.name = "patient-done"});
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[0]);
+    sim_run(sim, HOURS(72));
+    sim_node_switch_on(sim->nodes[0]);
+    sim_node_step_clock(sim->nodes[1], -behind_ms);
+    sim->nodes[1]->has_time_source = !behind_ms;
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(2));
+    sim->nodes[1]->has_time_source = true;
+    sim_node_step_clock(sim->nodes[1], behind_ms);
+    sim_run(sim, MINUTES(3));
+    sim_node_power_cut(sim->nodes[0]);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(scenario_starts(sim, name), 2);
+    assert_int_equal(scenario_starts(sim, "patient-all"), 2);
+    assert_int_equal(scenario_starts(sim, "patient-pinned"), 1);
+    assert_int_equal(scenario_starts(sim, "patient-done"), 1);
+    sim_node_switch_on(sim->nodes[0]);
+    scenario_end(sim);
+}
+
+static void requests_wait_for_days(void **state)
+{
+    (void)state;
+    return_after_days(0);
+    return_after_days((int64_t)HOURS(72));
+}
+
+static void a_request_whose_outcome_was_deleted_does_not_run_again(void **state)
+{
+    (void)state;
+    static const char MANUAL[] = "SELECT COUNT(*) FROM item WHERE cause IS NOT NULL";
+    struct sim *sim = scenario_begin(5, 1, START);
+    start(sim, (struct sim_job){.name = "patient", .every_ms = MINUTES(5), .keep_runs = 4});
+    assert_true(count(sim->nodes[0], MANUAL) > 0);
+    sim_run(sim, MINUTES(131));
+    struct database *database = &sim->nodes[0]->disk.database; // the simulated disk does not prune by itself
+    struct prune_task task;
+    assert_int_equal(prune_plan(database, "main/patient", 0, 4, &task), 0);
+    while (!prune_is_done(&task))
+        assert_int_equal(prune_step(database, &task), 0);
+    assert_int_equal(count(sim->nodes[0], MANUAL), 0);
+    sim_node_kill(sim->nodes[0]);
+    sim_node_start(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(count(sim->nodes[0], MANUAL), 0);
+    scenario_end(sim);
+}
+
 static void nothing_remains_after_the_expiry(void **state)
 {
     (void)state;
@@ -116,6 +178,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_nodes_run_it_once),
+        cmocka_unit_test(requests_wait_for_days),
+        cmocka_unit_test(a_request_whose_outcome_was_deleted_does_not_run_again),
         cmocka_unit_test(nothing_remains_after_the_expiry),
         cmocka_unit_test(a_hidden_job_cannot_have_a_trigger_or_last_long),
     };
