@@ -1,9 +1,13 @@
 #include "node/cli/client/batch_view.h"
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+enum { RECONNECT_MS = 250 };
 
 void batch_view_deinit(struct batch_view *view)
 {
@@ -41,13 +45,35 @@ static int by_number(const void *left, const void *right)
     return (a->number > b->number) - (a->number < b->number);
 }
 
+// Returns true if the request failed because the agent stopped, and the agent is back before `until_ms`.
+static bool await_restart(struct client *client, uint64_t until_ms)
+{
+    if (client->remote || (client->socket >= 0 && !client->is_truncated))
+        return false;
+    print_notice("the agent has stopped; waiting for it to restart ...");
+    while (clock_now_ms() < until_ms) {
+        struct client fresh;
+        (void)poll(NULL, 0, RECONNECT_MS);
+        if (client_open_again(client, &fresh)) {
+            client_close(client);
+            *client = fresh;
+            return true;
+        }
+        client_close(&fresh);
+    }
+    return false;
+}
+
 int batch_view_fetch(struct client *client, struct control_request request, struct batch_view *view)
 {
-    batch_view_deinit(view);
+    const uint64_t until_ms = clock_now_ms() + CLIENT_TIMEOUT_MS;
     request.kind = CONTROL_BATCHES;
-    client_send(client, &request);
-    for (struct control_reply reply; client_next(client, CONTROL_REPLY_END, &reply);)
-        add_reply(view, &reply);
+    do {
+        batch_view_deinit(view);
+        client_send(client, &request);
+        for (struct control_reply reply; client_next(client, CONTROL_REPLY_END, &reply);)
+            add_reply(view, &reply);
+    } while (await_restart(client, until_ms));
     if (client->end.exit_status != COMMAND_DONE)
         return client_end(client);
     if (view->batch_count)

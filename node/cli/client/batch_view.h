@@ -17,7 +17,7 @@ struct batch_view {                // starts zeroed
 };
 
 // Replaces the view by the answer to a CONTROL_BATCHES request. If that names a batch, success means that
-// `batches` has it.
+// `batches` has it. If the agent stops, waits up to CLIENT_TIMEOUT_MS for its restart.
 int batch_view_fetch(struct client *client, struct control_request request,
                      struct batch_view *view) WARN_UNUSED;
 // Adds the chunks of `batch` ("namespace/name") to the view. An unknown batch has none.

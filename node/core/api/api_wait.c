@@ -5,15 +5,18 @@
 // leave no record: a node goes offline, or the request expires.
 //
 // A request with a `limit` is answered after that many ms at the latest, with the rows as they are then.
+// A request with `tasks` lists the transient jobs whose outcome is still of interest instead.
 #include "node/core/api/api.h"
 
 #include "crdt/job_table.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
+#include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -29,9 +32,52 @@ static void name_job(const struct api *api, const struct hash *cause, const char
         name_join_job(row->body.namespace_name, row->body.name, out);
 }
 
+// Returns the job's latest run request, or NULL if the whole job has been cancelled since.
+static const struct run_request *find_uncancelled(const struct api *api, const struct job *job)
+{
+    const struct run_request *latest = NULL;
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&api->self->table, job->name, row));) {
+        const struct run_request *request = &row->body;
+        const bool is_partial =
+            request->action == RUN_REQUEST_CANCEL &&
+            (request->target_count || !run_id_equal(&request->run, &(struct run_id){{0}}));
+        if (!is_partial && !table_run_request_is_denied(row) && (!latest || request->stamp > latest->stamp))
+            latest = request;
+    }
+    return latest && latest->action == RUN_REQUEST_RUN ? latest : NULL;
+}
+
+// Sends a row for each transient job that is not cancelled. Its due times are the validity period of the run
+// request, and `is_task` marks a chunk of a batch. A worker sends none, because it cannot read their
+// outcomes.
+static void list_transient(struct api *api, uint64_t client)
+{
+    const size_t count = fleet_is_worker(api->fleet, &api->self->id) ? 0 : api->jobs->count;
+    for (size_t i = 0; i < count; i++) {
+        const struct job *job = api->jobs->items[i];
+        const struct run_request *request =
+            job->row && transient_is_job(job->name) ? find_uncancelled(api, job) : NULL;
+        if (!request)
+            continue;
+        struct control_reply reply = {.kind = CONTROL_REPLY_RUN,
+                                      .is.run = {.job = job->name,
+                                                 .count = 1,
+                                                 .due_ms = request->not_before_ms,
+                                                 .last_due_ms = request->not_after_ms,
+                                                 .is_task = job->spec.fanout_kind == SPREAD_TASKS}};
+        answer_reply(api->answers, client, &reply);
+    }
+    answer_last(api->answers, client, 0, "%s", "");
+}
+
 void api_wait(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct hash cause;
+    if (request->tasks) {
+        list_transient(api, client);
+        return;
+    }
     if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
         answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
         return;

@@ -6,6 +6,7 @@ import subprocess
 
 import fleet
 import fleet_case
+import http_client
 
 
 class Exec(fleet_case.FleetCase):
@@ -113,6 +114,23 @@ class Exec(fleet_case.FleetCase):
         self.exec("--", "true")
         self.assertEqual([self.marks(name) for name in ("crash", "unnoticed", "now", "cancelled")], ["c", "aabb", "aabb", "ab"])
 
+    def test_status_lists_what_nobody_saw(self):
+        self.grow()
+        self.c.stop()
+        self.wait_alive(2)
+        gate, script = pathlib.Path(self.fleet.path("gate")), pathlib.Path(self.fleet.path("script"))
+        script.write_text('#!/bin/sh\n[ $KATYDID_NODE != c -o -e "$1" ]\n')
+        self.exec("--", "false", status=1)
+        late, _ = self.states("--within", "1h", "--script", str(script), "--", str(gate), status=5)
+        expired, _ = self.states("--within", "1s", "--node", "c", "--", "true", status=5)
+        self.b.await_one_off({late: {"ok": 2, "waiting": 1}, expired: {"not_run": 1}})
+        self.a.run("cancel", expired)
+        self.c.start()
+        self.b.await_one_off({late: {"ok": 2, "failed": 1}})
+        gate.touch()
+        self.a.run("run", late, "--on", "c", "--wait")
+        self.b.await_one_off({})
+
     def test_workers_secrets_and_drained_nodes(self):
         self.grow("--worker")
         self.assertIn("--workers", self.exec("--", "true").stderr)
@@ -123,6 +141,19 @@ class Exec(fleet_case.FleetCase):
         self.assertIn("cannot run on b", self.exec("--secret", "PIN", "--", "true", status=1).stderr)
         self.b.run("drain")
         self.assertEqual(self.states("--shell", "true", status=1)[1], {"a": "ok", "b": "not_run"})
+
+    def test_hidden_from_metrics_backups_and_pruning(self):
+        self.a.add("plain", "--", "true")
+        name, _ = self.states("--", "true")
+        self.a.run("apply", "-", "--prune", stdin=self.a.run("export").stdout)
+        self.assertEqual(self.a.ask("run", name, "--wait")["outcome"], "ok")
+        phrase, backup = pathlib.Path(self.fleet.path("phrase")), self.fleet.path("backup")
+        phrase.write_text("a long one for the shelf")
+        self.assertRegex(self.a.run("backup", backup, "--history", "--passphrase-file", str(phrase)).stderr, r"\b1 job\b")
+        self.a.stop()
+        metrics = http_client.by_agent(self.a).fetch("/metrics")[2].decode()
+        self.assertIn("plain", metrics)
+        self.assertNotIn(name, metrics)
 
     def test_refusals(self):
         for status, text, *options in ((4, "no node matches", "--where", "role=none"), (4, "no node matches", "--node", "x"),

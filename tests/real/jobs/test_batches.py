@@ -1,4 +1,5 @@
 # test_batches.py - `submit`, `wait` and `retry --failed` on one node: results, order, limits and bad input.
+import concurrent.futures
 import json
 import os
 import pty
@@ -47,14 +48,47 @@ class Batches(fleet_case.FleetCase):
         self.assertEqual(node.ask("jobs"), [])
 
         self.assertEqual(node.ask("retry", "sim", "--failed", "--wait", status=fleet.FAILED)["tasks_failed"], 2)
+        node.await_one_off({"sim": {"ok": 3, "failed": 2}})
+        fleet.wait_until(lambda: "katydid batches sim --failed" in node.run("status", status=None).stdout, 60, "status names the command")
         os.mkdir(self.gate)
         node.run("retry", "sim", "--failed", "--wait")
+        node.await_one_off({})
         self.assertCountEqual(self.seen(), words + 2 * words[3:])
         node.run("retry", "sim", "--failed", status=fleet.FAILED)
         end = node.ask("submit", "--batch", "sim", "--wait", *fleet.USER, "--", "echo", "single")
         self.assertEqual((end["task_count"], end["tasks_ok"]), (6, 6))
         self.assertEqual(node.run("logs", "sim", "--task", "6").stdout, "single\n")
         self.submit("again", [{}, {}], "[ $KATYDID_ATTEMPT = 2 ]", "--retry", "1", "--retry-delay", "100ms", "--wait")
+
+    def test_concurrent_submissions_get_their_own_numbers(self):
+        self.node.start()
+        with open(self.fleet.path("script"), "w", encoding="ascii") as file:
+            file.write("#!/bin/sh\nexit $1\n")
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda n: self.node.run("submit", "--batch", "x", "--each-line", "-", *fleet.USER, "--script", file.name,
+                                                  stdin=str(n)), range(1, 17)))
+        tasks = self.node.ask("wait", "x", status=fleet.FAILED)["tasks"]
+        for key in ("task", "exit_code"):
+            self.assertCountEqual([task[key] for task in tasks], range(1, 17))
+        self.node.run("cancel", "x", "--batch")
+        self.node.await_one_off({})
+
+    def test_wait_survives_a_restart(self):
+        node = self.node
+        node.start()
+        node.run("drain")
+        with subprocess.Popen(node.command("submit", "--batch", "x", "--wait", *fleet.USER, "--", "true"), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=self.fleet.environment) as waiting:
+            try:
+                waiting.stdout.readline()
+                node.await_one_off({"x": {"waiting": 1}})
+                node.stop()
+                self.assertTrue(any("restart" in line for line in waiting.stderr))
+                node.start()
+                node.run("drain", "--undo")
+                self.assertEqual(waiting.wait(120), 0)
+            finally:
+                waiting.kill()
 
     def test_disciplines_order_tasks_across_chunks(self):
         self.node.start("--slots", "1", "--resource", "gpu=4")

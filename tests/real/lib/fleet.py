@@ -152,6 +152,14 @@ class Node:
             raise AssertionError(f"on {self.name}: katydid status: exit {answer.returncode}\n{answer.stderr}")
         return json.loads(answer.stdout)
 
+    def await_one_off(self, expected):
+        """Waits until `status` lists exactly this one-off work: {name: {state: number of tasks}}."""
+        def is_listed():
+            work = self.status()["one_off"]
+            return not work["unchecked"] and expected == {
+                item["name"]: {key[6:]: n for key, n in item.items() if key.startswith("tasks_") and n} for item in work["items"]}
+        wait_until(is_listed, 60, f"status lists {expected}")
+
     def runs(self, job=None, *options, status=DONE):
         """Returns the rows of `katydid runs`, newest first."""
         return self.ask("runs", *([job] if job else []), "--limit", "10000", *options, status=status)["items"]

@@ -11,7 +11,7 @@ import fleet_case
 PUBLISHED = {
     "status": {str: "node id fleet fleet_name version time confined storage authority_head table_digest",
                int: "jobs paused owned running queued stored_bytes generation up_ms authority_number records repair_bytes rejected",
-               bool: "accepts_work drained isolated clock_trusted", list: "listen problems", dict: "members"},
+               bool: "accepts_work drained isolated clock_trusted", list: "listen problems", dict: "members one_off"},
     "member counts": {int: "alive suspect dead"},
     "member": {str: "id name state address? path via? confined version", int: "clock_offset_ms? generation silent_ms",
                bool: "self clock_trusted accepts_work isolated", dict: "labels capacity"},
@@ -130,7 +130,7 @@ class OneSchema(fleet_case.FleetCase):
         return printed
 
     def check_nodes(self):
-        status, = self.compare(lambda: [self.cli("status")], "/v1/status", "status", ["stored_bytes"])
+        status, = self.compare(lambda: [self.cli("status")], "/v1/status", "status", ["stored_bytes", "one_off"])
         self.assert_published("status", status)
         self.assert_published("member counts", status["members"])
         self.assertEqual((status["node"], bool(status["problems"])), ("one", True))

@@ -17,6 +17,7 @@ enum {
     POLL_MS_MIN = 50,
     POLL_MS_MAX = 2000,
     REST_FACTOR = 4,    // the pause after a query is at least this many times its duration
+    REST_MS_MAX = 5000, // but no longer than this
     STALLED_MS = 10000, // after this long without a running task, `wait` looks for the cause
     MISSING_MS = 60000, // how long `wait` expects tasks that this node has not received
 };
@@ -189,7 +190,7 @@ static void rest(const struct control_batch *batch, uint64_t waited_ms, uint64_t
     int64_t rest_ms = (int64_t)MAX_OF(MIN_OF(waited_ms / 4, (uint64_t)POLL_MS_MAX), REST_FACTOR * query_ms);
     if (batch->predicted_end_ms)
         rest_ms = MIN_OF(rest_ms, MAX_OF(batch->predicted_end_ms - clock_wall_ms(), rest_ms / REST_FACTOR));
-    (void)poll(NULL, 0, (int)MAX_OF(rest_ms, POLL_MS_MIN));
+    (void)poll(NULL, 0, (int)MIN_OF(MAX_OF(rest_ms, POLL_MS_MIN), REST_MS_MAX));
 }
 
 static int await_end(struct client *client, const char *name)

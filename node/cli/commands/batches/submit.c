@@ -1,5 +1,10 @@
 // the commands that sign for a batch: `submit`, `retry --failed` and `cancel --batch`.
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/batch_view.h"
@@ -18,6 +23,8 @@
 enum {
     TASK_OVERHEAD_SIZE = 24,   // most that an encoded task needs besides its arguments
     CHUNK_RESERVED_SIZE = 256, // for the name and the version of a chunk, which are added last
+    LOCK_WAIT_MS = 60000,
+    LOCK_POLL_MS = 10,
 };
 
 struct submission {
@@ -90,11 +97,10 @@ static int sign_chunk(struct submission *submission, struct definition *chunk, i
     return COMMAND_DONE;
 }
 
-static int put_chunks(struct submission *submission, size_t task_count)
+static int report_submitted(struct submission *submission, size_t task_count)
 {
     const struct command_line *line = submission->line;
     const char *name = name_short_job(submission->batch);
-    RETURN_IF_ERROR(session_put(&submission->session));
     if (!command_line_has(line, "json"))
         print_line("submitted %s to batch %s, to start within %s", print_count(task_count, "task").text, name,
                    print_duration((int64_t)submission->within_ms).text);
@@ -212,6 +218,30 @@ static int read_definition(struct submission *submission, struct definition *ret
     return COMMAND_DONE;
 }
 
+// Locks the agent's directory, so that concurrent submissions through this node get different task numbers.
+// Returns the descriptor to close, or -1 if the directory is not readable. No task is lost without the lock.
+static int lock_numbers(const struct client *client)
+{
+    const int fd = open(client->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const uint64_t until_ms = clock_now_ms() + LOCK_WAIT_MS;
+    while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        if (clock_now_ms() > until_ms) {
+            print_notice("another `katydid submit` is not finishing; its tasks may get the same numbers");
+            break;
+        }
+        (void)poll(NULL, 0, LOCK_POLL_MS);
+    }
+    return fd;
+}
+
+static int append_tasks(struct submission *submission, const struct definition *common,
+                        struct input_tasks tasks)
+{
+    RETURN_IF_ERROR(batch_view_add_chunks(&submission->session, submission->batch, &submission->view));
+    RETURN_IF_ERROR(sign_tasks(submission, common, tasks));
+    return session_put(&submission->session);
+}
+
 int commands_submit(const struct command_line *line)
 {
     CLEANUP(submission_deinit) struct submission submission = {0};
@@ -226,10 +256,12 @@ int commands_submit(const struct command_line *line)
     RETURN_IF_ERROR(task_input_read(line, &common, &submission.arena, &tasks));
     RETURN_IF_ERROR(session_open_signing(line, &submission.session));
     RETURN_IF_ERROR(transient_run_fit(&submission.session, &common, &submission.arena));
-    RETURN_IF_ERROR(batch_view_add_chunks(&submission.session, submission.batch, &submission.view));
     common.batch.total_count = (uint32_t)tasks.count;
-    RETURN_IF_ERROR(sign_tasks(&submission, &common, tasks));
-    return put_chunks(&submission, tasks.count);
+    const int lock = name ? lock_numbers(&submission.session.client) : -1;
+    const int status = append_tasks(&submission, &common, tasks);
+    if (lock >= 0)
+        close(lock);
+    return status == COMMAND_DONE ? report_submitted(&submission, tasks.count) : status;
 }
 
 // --- retry and cancel ---
@@ -315,7 +347,8 @@ int batches_retry(const struct command_line *line)
             end++;
         RETURN_IF_ERROR(retry_submission(&submission, view->chunks + first, end - first));
     }
-    return put_chunks(&submission, view->task_count);
+    RETURN_IF_ERROR(session_put(&submission.session));
+    return report_submitted(&submission, view->task_count);
 }
 
 int batches_cancel(const struct command_line *line)
@@ -325,7 +358,7 @@ int batches_cancel(const struct command_line *line)
     RETURN_IF_ERROR(open_batch(&submission, line, (struct control_request){0}));
     const char *name = name_short_job(submission.batch);
     const uint32_t open_count = view->batches->running_count + view->batches->waiting_count;
-    if (!open_count)
+    if (view->batches->status == LEDGER_OK)
         return print_failure("batch %s has already ended", name);
     for (size_t i = 0; i < view->chunk_count; i++) {
         char job[NAME_JOB_SIZE];
@@ -335,6 +368,8 @@ int batches_cancel(const struct command_line *line)
     RETURN_IF_ERROR(session_put(&submission.session));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o}", "batch", name, "task_count", document_number(open_count)));
+    else if (!open_count)
+        print_line("batch %s has ended; `katydid status` no longer lists it", name);
     else
         print_line("requested cancellation of %s of %s", print_count(open_count, "task").text, name);
     return COMMAND_DONE;

@@ -114,6 +114,21 @@ static int cancel_offline(struct session *session, const struct exec_nodes *node
     return session_put(session);
 }
 
+// Cancels a command whose outcome the operator has seen on every node, which keeps it out of `katydid
+// status`. A stopped rollout stays listed, because it can be resumed.
+static int close_run(struct session *session, const struct exec_report *report, bool is_rolling)
+{
+    const struct exec_nodes *nodes = report->nodes;
+    bool is_open = reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED) != NULL;
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        is_open |= node->state == EXEC_OFFLINE && (report->awaits_offline || node->task.has_run);
+    // A cancellation could overtake the result of a rollout whose last task has just succeeded.
+    if (is_open || (is_rolling && exec_nodes_count(nodes, EXEC_OK) == nodes->count))
+        return report->awaits_offline ? COMMAND_DONE : cancel_offline(session, nodes, is_rolling);
+    transient_run_cancel(session, nodes->job);
+    return session_put(session);
+}
+
 static int cancel_all(struct session *session, struct exec_report *report)
 {
     transient_run_cancel(session, report->nodes->job);
@@ -178,8 +193,7 @@ int commands_exec(const struct command_line *line)
     if (follow(&session, &report) != COMMAND_DONE)
         return print_failure("the command may still be running; see `katydid logs %s`",
                              name_short_job(nodes.job));
-    const int status =
-        report.awaits_offline ? COMMAND_DONE : cancel_offline(&session, &nodes, definition.fanout.kind);
+    const int status = close_run(&session, &report, definition.fanout.kind);
     const int outcome = exec_report_finish(&report);
     return status == COMMAND_DONE ? outcome : status;
 }

@@ -9,6 +9,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/client/last_run.h"
+#include "node/cli/client/one_off_work.h"
 #include "node/cli/client/run_counts.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/json_output.h"
@@ -151,7 +152,7 @@ static void fetch_jobs(struct overview *overview)
     }
 }
 
-static void print_head(const struct control_status *status)
+static void print_head(const struct control_status *status, const struct one_off_work *work)
 {
     unsigned offline = status->members_dead, all = status->members_alive + status->members_suspect + offline;
     AUTO_FREE char *text =
@@ -159,7 +160,9 @@ static void print_head(const struct control_status *status)
                   offline ? print_format(", %u offline", offline).text : "",
                   status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
                   status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
-                  status->problem_count ? "needs attention:" : "no problems");
+                  status->problem_count      ? "needs attention:"
+                  : one_off_needs_look(work) ? "check the one-off work below"
+                                             : "no problems");
     wrap_line("", text, 2);
 }
 
@@ -268,7 +271,11 @@ static void print_overview(const struct control_status *status, const struct cli
     bool has_jobs = status->jobs && client_open_quietly(client->directory, &overview.client);
     if (has_jobs)
         fetch_jobs(&overview);
-    print_head(status);
+    CLEANUP(one_off_deinit) struct one_off_work work = {0};
+    const uint64_t began_ms = clock_now_ms();
+    one_off_fetch(client, &work);
+    overview.until_ms += clock_now_ms() - began_ms;
+    print_head(status, &work);
     for (size_t i = 0; i < status->finding_count; i++) {
         fputs(i ? "" : "\n", stdout);
         print_problem(&overview, &status->findings[i]);
@@ -282,6 +289,7 @@ static void print_overview(const struct control_status *status, const struct cli
         print_retries(&overview);
         print_next(&overview);
     }
+    one_off_print(&work);
     client_close(&overview.client);
     free(overview.failed);
     free(overview.covered);
@@ -300,6 +308,9 @@ int commands_status(const struct command_line *line)
     if (command_line_has(line, "json")) {
         json_t *object = reply_json(&reply, NULL);
         json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client.directory)));
+        CLEANUP(one_off_deinit) struct one_off_work work = {0};
+        one_off_fetch(&client, &work);
+        json_object_set_new(object, "one_off", one_off_document(&work));
         document_print(object);
     } else {
         print_overview(&reply.is.status, &client, until_ms);

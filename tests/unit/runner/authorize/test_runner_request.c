@@ -12,6 +12,7 @@
 #include "crdt/job_table.h"
 #include "crdt/scope_match.h"
 #include "node/os/clock.h"
+#include "proto/record/transient_job.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 static const char *const WORDS[] = {"other"};
@@ -104,6 +105,19 @@ static void trigger_only_key_cannot_override_the_command(void **state)
     support_attack_denied(runner, &start, 2, "the signer's permissions do not allow this");
 }
 
+static void expired_transient_job_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    const int64_t hour_ms = 3600000;
+    struct run_request request = plain_request(runner);
+    transient_name(TRANSIENT_EXEC, 1, clock_wall_ms() - 2 * hour_ms, request.name);
+    struct definition definition = support_runner_definition(runner, request.name, "true");
+    definition.trigger_count = 0;
+    struct frame_start start = support_attack_define(runner, &definition);
+    assert_true(submit(runner, SUPPORT_ALICE, request, &start));
+    support_attack_denied(runner, &start, 1, "deleted");
+}
+
 static void user_and_node_have_to_be_in_scope(void **state)
 {
     static const char *const www[] = {"www"};
@@ -192,7 +206,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(trigger_only_key_cannot_override_the_command), TEST(user_and_node_have_to_be_in_scope),
         TEST(the_policy_sees_the_command_as_it_will_run),   TEST(invalid_overrides_are_malformed),
-        TEST(override_is_encoded_as_a_separate_action),
+        TEST(override_is_encoded_as_a_separate_action),     TEST(expired_transient_job_is_denied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,177 @@
+#include "node/cli/client/one_off_work.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
+#include "node/ledger/run_outcome.h"
+#include "node/os/clock.h"
+#include "proto/record/transient_job.h"
+
+enum { TIMEOUT_MS = 3000, PRINTED_COUNT_MAX = 10 };
+
+void one_off_deinit(struct one_off_work *work)
+{
+    free(work->items);
+}
+
+static bool wait_until(void *context, int socket)
+{
+    const uint64_t *until_ms = context, now_ms = clock_now_ms();
+    return now_ms < *until_ms &&
+           poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, (int)(*until_ms - now_ms)) > 0;
+}
+
+static int by_age(const void *left, const void *right)
+{
+    const struct one_off_item *a = left, *b = right;
+    return (a->requested_ms < b->requested_ms) - (a->requested_ms > b->requested_ms);
+}
+
+// Lists the transient jobs that are not cancelled, with one item for all chunks of a batch.
+static void list_candidates(struct client *client, struct one_off_work *work)
+{
+    client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .tasks = true});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct control_run *row = &reply.is.run;
+        struct one_off_item item = {
+            .is_batch = row->is_task, .requested_ms = row->due_ms, .expires_ms = row->last_due_ms};
+        snprintf(item.name, sizeof item.name, "%.*s",
+                 (int)strlen(row->job) - (item.is_batch ? TRANSIENT_SUFFIX_SIZE : 0), row->job);
+        struct one_off_item *known = FIND_BY(work->items, work->count, name, &item.name);
+        if (!known)
+            *APPEND(work->items, work->count, work->capacity) = item;
+        else if (item.requested_ms > known->requested_ms)
+            *known = item;
+    }
+    if (work->count)
+        qsort(work->items, work->count, sizeof *work->items, by_age);
+}
+
+static bool count_batch(struct client *client, struct one_off_item *item)
+{
+    struct control_reply reply;
+    if (!client_find(client, &(struct control_request){.kind = CONTROL_BATCHES, .job = item->name},
+                     CONTROL_REPLY_BATCH, &reply))
+        return false;
+    const struct control_batch *batch = &reply.is.batch;
+    item->ok_count = batch->ok_count;
+    item->failed_count = batch->failed_count;
+    item->unrun_count = batch->unrun_count;
+    item->running_count = batch->running_count;
+    item->waiting_count = batch->waiting_count + batch->missing_count;
+    return true;
+}
+
+static uint32_t *counter_of(struct one_off_item *item, const struct control_run *row)
+{
+    const enum ledger_status status = run_status_of_reply(row);
+    if (status == LEDGER_OPEN)
+        return row->started_ms && !row->ended_ms ? &item->running_count : &item->waiting_count;
+    if (status == LEDGER_OK)
+        return &item->ok_count;
+    return run_task_has_failed(status) ? &item->failed_count : &item->unrun_count;
+}
+
+// Counts the latest task of each node, so that a retry replaces a failure.
+static bool count_exec(struct client *client, struct one_off_item *item)
+{
+    AUTO_FREE struct node_id *counted = NULL;
+    size_t count = 0, capacity = 0;
+    uint32_t *latest_run = NULL;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = item->name});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct control_run *row = &reply.is.run;
+        latest_run = latest_run ? latest_run : counter_of(item, row);
+        if (!node_id_is_zero(&row->target) && !node_id_is_among(&row->target, counted, count)) {
+            *APPEND(counted, count, capacity) = row->target;
+            ++*counter_of(item, row);
+        }
+    }
+    // Tasks can lack a row: all nodes are offline, or a rollout has not reached them.
+    if (count == item->ok_count && latest_run != &item->ok_count)
+        ++*(clock_wall_ms() > item->expires_ms && latest_run != &item->running_count ? &item->unrun_count
+                                                                                     : &item->waiting_count);
+    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+}
+
+static bool needs_look(const struct one_off_item *item)
+{
+    return item->failed_count || item->unrun_count || (item->waiting_count && !item->running_count);
+}
+
+void one_off_fetch(const struct client *origin, struct one_off_work *work)
+{
+    CLEANUP(client_close) struct client client = {0};
+    size_t kept = 0;
+    if (!client_open_again(origin, &client))
+        return;
+    list_candidates(&client, work);
+    uint64_t until_ms = clock_now_ms() + TIMEOUT_MS;
+    client.wait = wait_until;
+    client.wait_context = &until_ms;
+    for (size_t i = 0; i < work->count; i++) {
+        struct one_off_item item = work->items[i];
+        if (clock_now_ms() >= until_ms || !(item.is_batch ? count_batch : count_exec)(&client, &item))
+            work->unchecked_count++;
+        else if (needs_look(&item) || item.running_count)
+            work->items[kept++] = item;
+    }
+    work->count = kept;
+}
+
+bool one_off_needs_look(const struct one_off_work *work)
+{
+    for (size_t i = 0; i < work->count; i++)
+        if (needs_look(&work->items[i]))
+            return true;
+    return work->unchecked_count > 0;
+}
+
+static void print_item(const struct one_off_item *item)
+{
+    static const char *const WORDS[] = {"failed", "not run", "running", "waiting"};
+    const uint32_t counts[] = {item->failed_count, item->unrun_count, item->running_count,
+                               item->waiting_count};
+    struct print_text text = print_format("%u ok", item->ok_count);
+    for (size_t i = 0; i < COUNT_OF(counts); i++)
+        if (counts[i])
+            text = print_format("%s, %u %s", text.text, counts[i], WORDS[i]);
+    AUTO_FREE char *line = print_new(
+        "%s; `katydid %s %s%s`", text.text, item->is_batch ? "batches" : "runs", name_short_job(item->name),
+        item->is_batch && (item->failed_count || item->unrun_count) ? " --failed" : "");
+    wrap_line(item->is_batch ? "  batch      " : "  exec       ", line, 13);
+}
+
+void one_off_print(const struct one_off_work *work)
+{
+    if (work->count || work->unchecked_count)
+        putchar('\n');
+    for (size_t i = 0; i < MIN_OF(work->count, (size_t)PRINTED_COUNT_MAX); i++)
+        print_item(&work->items[i]);
+    if (work->count > PRINTED_COUNT_MAX)
+        print_line("  and %zu more; `katydid status --json` lists all", work->count - PRINTED_COUNT_MAX);
+    if (work->unchecked_count)
+        print_line("  one-off    %zu not checked in time; see `katydid batches` and `katydid runs --failed`",
+                   work->unchecked_count);
+}
+
+json_t *one_off_document(const struct one_off_work *work)
+{
+    json_t *items = json_array();
+    for (size_t i = 0; i < work->count; i++) {
+        const struct one_off_item *item = &work->items[i];
+        json_array_append_new(items, json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "kind",
+                                               item->is_batch ? "batch" : "exec", "name",
+                                               document_text_or_null(name_short_job(item->name)), "tasks_ok",
+                                               document_number(item->ok_count), "tasks_failed",
+                                               document_number(item->failed_count), "tasks_not_run",
+                                               document_number(item->unrun_count), "tasks_running",
+                                               document_number(item->running_count), "tasks_waiting",
+                                               document_number(item->waiting_count)));
+    }
+    return json_pack("{s:o, s:o}", "items", items, "unchecked", document_number(work->unchecked_count));
+}
