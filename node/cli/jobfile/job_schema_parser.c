@@ -322,6 +322,7 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
                                   .job = job,
                                   .definition = &job->definition,
                                   .triggers = triggers};
+    ret_error->key = NULL; // the first errors concern no key
     if (!job_value_is(&reading.value, map, JOB_FILE_MAP, "a map of keys"))
         return false;
     if (transient_is_job(job->definition.name))
