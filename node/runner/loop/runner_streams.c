@@ -72,9 +72,24 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
     return outcome;
 }
 
+// Drops the lines of a command whose signer lost its permission, unless the same command was signed again.
+// The lines of a stolen key would otherwise run under the repaired job. Returns true while that command can
+// still print more.
+static bool drop_unauthorized_lines(struct streams_item *item, const struct definition *definition,
+                                    const char *command)
+{
+    if (reason_code(item->refusal) != REASON_NOT_PERMITTED)
+        return false;
+    const struct hash settings = hash_settings(definition, command);
+    if (hash_equal(&settings, &item->settings))
+        return false;
+    streams_discard_lines(item);
+    return stream_command_is_active(&item->command);
+}
+
 static void authorize(struct runner *runner, struct streams_item *item)
 {
-    struct check check;
+    CLEANUP(check_deinit) struct check check = {0};
     struct check_context context = runner_context(runner);
     const struct frame_start start = {.definition = item->definition};
     context.allows_pause = true; // an edit during the pause may remove the stream
@@ -82,6 +97,8 @@ static void authorize(struct runner *runner, struct streams_item *item)
     const struct definition_trigger *trigger = definition_find_stream(&check.definition);
     if (trigger)
         item->trigger = (uint16_t)(trigger - check.definition.triggers);
+    if (trigger && drop_unauthorized_lines(item, &check.definition, trigger->command))
+        return;
     if (outcome == 0 && trigger && !check.is_paused)
         outcome = enable(runner, item, &check, trigger);
     if (outcome == CHECK_NEED) {
@@ -93,7 +110,6 @@ static void authorize(struct runner *runner, struct streams_item *item)
     } else if (outcome != 0 || check.is_paused) {
         streams_disable(item, STREAMS_HELD, check.reason.packed);
     }
-    check_deinit(&check);
 }
 
 void runner_update_streams(struct runner *runner, uint64_t now_ms)

@@ -70,7 +70,7 @@ static bool has_unstarted(const struct streams_item *item)
     return item->open_count && !item->open[item->open_count - 1].has_started;
 }
 
-static void discard_lines(struct streams_item *item)
+void streams_discard_lines(struct streams_item *item)
 {
     stream_command_discard(&item->command);
     item->command.lost_count += has_unstarted(item);
@@ -81,7 +81,7 @@ static void discard_lines(struct streams_item *item)
 static void remove_item(struct streams *streams, size_t at)
 {
     struct streams_item *item = streams->items[at];
-    discard_lines(item);
+    streams_discard_lines(item);
     if (item->command.lost_count)
         process_log(EFFECT_WARNING, "job %s: %s", item->job,
                     reason_text(reason_make(REASON_STREAM_LINES_LOST, item->command.lost_count).packed).text);
@@ -294,7 +294,7 @@ void streams_tick(struct streams *streams, uint64_t now_ms)
         struct streams_item *item = streams->items[i];
         stream_command_tick(&item->command, now_ms);
         if (item->state >= STREAMS_REMOVED)
-            discard_lines(item);
+            streams_discard_lines(item);
         for (size_t k = 0; item->state == STREAMS_ENABLED && k < item->open_count; k++)
             if (item->open[k].has_started || now_ms >= item->offer_ms)
                 offer(streams, item, &item->open[k]);

@@ -80,6 +80,7 @@ bool streams_register(struct streams *streams, struct verified_records *verified
 void streams_enable(struct streams_item *item, uint32_t rate);
 // Stops the command. `refusal` is a packed reason for the job's status, or "".
 void streams_disable(struct streams_item *item, enum streams_state state, const char *refusal);
+void streams_discard_lines(struct streams_item *item); // counts the waiting lines as lost
 // Offers the next lines. Call on every turn of the loop.
 void streams_advance(struct streams *streams, uint64_t now_ms);
 // Repeats offers, reports problems and dropped lines, and frees finished streams. Call once a second.

@@ -8,9 +8,10 @@ import unittest
 import fleet
 import fleet_case
 import processes
+import webhook
 
 USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
-BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin")
+BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 
 
 class Streams(fleet_case.FleetCase):
@@ -102,6 +103,39 @@ class Streams(fleet_case.FleetCase):
         self.wait_commands(False, False)
         self.node.start()
         self.assertEqual(self.wait_missed("crashed"), {"code": "stream_lines_lost", "count": 9})
+
+    def test_revocation_stops_the_command_and_voids_its_lines(self):
+        node = self.node
+        key = node.operator("thief", "--namespace", "main", "--user", USER)
+        self.add("job", f"echo $$ >> {self.pids}; id -un; seq 5; sleep 999", "--rate", "1", "--memory-limit", "100M",
+                 "--operator", key, shell=self.record, user=USER)
+        self.expect([USER])
+        node.run("key", "revoke", "thief")
+        self.wait_commands(False)
+        job = f"{{node: one, user: {USER}, stream: echo repaired; sleep 999, shell: '{self.record}'}}"
+        node.run("apply", "-", stdin=f"katydid: 1\njobs:\n  job: {job}\n")
+        self.expect([USER, "repaired"])
+        self.assertEqual(self.wait_missed("job"), {"code": "stream_lines_lost", "count": 5})
+
+    def test_a_stream_over_the_limit_waits_for_a_place(self):
+        job = f"{{node: one, user: {fleet.USER[1]}, stream: echo $$ >> {self.pids}; exec sleep 999, run: [date]}}"
+        self.node.run("apply", "-", stdin="katydid: 1\njobs:\n" + "".join(f"  j{n}: {job}\n" for n in range(64)))
+        self.wait_commands(*[True] * 64)
+        self.add("last", "echo line; sleep 999", shell=self.record)
+        self.wait_problem("last", "stream_not_started")
+        self.node.run("rm", "j0")
+        self.expect(["line"])
+        self.wait_problem("last", None)
+
+    def test_a_webhook_beside_the_stream(self):
+        self.add("job", f"echo before; until [ -e {self.gate} ]; do sleep 0.1; done; echo after; sleep 999", shell=self.record)
+        self.expect(["before"])
+        webhook.post(self.node.run("hook", "add", "job").stdout.strip(), "posted")
+        self.expect(["before", "posted"])
+        self.gate.touch()
+        self.expect(["before", "posted", "after"])
+        self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
+        self.assertIn("stream triggers", self.node.run("set", "job", "--at-most-once", status=2).stderr)
 
     def test_retry_and_downstream_job(self):
         self.node.add("next", "--after", "job", "--shell", f"echo next >> {self.seen}")
