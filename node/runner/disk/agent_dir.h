@@ -6,6 +6,7 @@
 //       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
 //                     watch-*
+//       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
 //       net/    0700  network process only: katydid.db katydid.db-redo keys ballast
 //
 // When root starts the agent, the network process runs as the user `katydid` if that user exists and can

@@ -275,7 +275,12 @@ IN_CHILD static bool open_secret_files(struct child_state *child)
 IN_CHILD static bool open_script(struct child_state *child)
 {
     const char *script = child->request->script;
-    return !script || open_sealed_file("katydid-script", script, strlen(script), SPAWN_SCRIPT_FD) ||
+    char *path = script ? child->request->argv[child->request->script_index] : NULL;
+    if (!script || access(path, R_OK) == 0)
+        return true;
+    for (size_t i = 0; i < sizeof SPAWN_SCRIPT_PATH; i++)
+        path[i] = SPAWN_SCRIPT_PATH[i];
+    return open_sealed_file("katydid-script", script, strlen(script), SPAWN_SCRIPT_FD) ||
            fail(child, STAGE_SETUP);
 }
 

@@ -61,7 +61,10 @@ struct spawn_request {
     const struct account *account; // user to switch to; must be our own unless we are root
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
-    const char *script;            // text to pass as a sealed file at SPAWN_SCRIPT_PATH, or NULL
+    // Text of the script at the path argv[script_index], or NULL. If the user cannot read that file, the path
+    // is overwritten with SPAWN_SCRIPT_PATH, a sealed copy in memory, so it must be at least as long.
+    const char *script;
+    size_t script_index;
     bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct env_file env_file;      // adds to `environment`, and may change `path`
     struct opened_secrets secrets; // borrowed; overrides `environment` and `env_file`

@@ -279,6 +279,7 @@ static void copy_request(struct spawn_pool_item *item, const struct spawn_reques
         .account = &item->account,
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
         .script = request->script ? arena_text(arena, bytes_of_text(request->script)) : NULL,
+        .script_index = request->script_index,
         .env_file = env_file_copy(&request->env_file, arena),
         .secrets = opened_secrets_copy(&request->secrets),
         .limits = request->limits,

@@ -9,6 +9,7 @@
 #include "node/os/process_log.h"
 #include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/process_descendants.h"
+#include "node/runner/exec/script_file.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
 
@@ -202,6 +203,7 @@ void runner_end_leftovers(struct runner *runner)
     }
     if (same_boot)
         kill_leftovers(runner);
+    script_file_sweep(runner->dir.directory, is_live, runner);
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
         if (!is_lost(run))

@@ -10,6 +10,7 @@
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/output_forwarder.h"
+#include "node/runner/exec/script_file.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
@@ -35,7 +36,8 @@ static void set_channel_variables(const struct runner *runner, struct environmen
 }
 
 // Returns the NULL-terminated command line, which may point into `shebang`. The caller frees the array.
-static const char **new_arguments(const struct definition *definition, struct shebang *shebang)
+static const char **new_arguments(const struct definition *definition, const char *script_path,
+                                  struct shebang *shebang)
 {
     const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv), **next = argv;
     if (definition->shell) {
@@ -46,7 +48,7 @@ static const char **new_arguments(const struct definition *definition, struct sh
         *next++ = shebang->interpreter;
         if (shebang->argument[0])
             *next++ = shebang->argument;
-        *next++ = SPAWN_SCRIPT_PATH;
+        *next++ = script_path ? script_path : SPAWN_SCRIPT_PATH;
     }
     for (size_t i = 0; i < definition->argument_count; i++)
         *next++ = definition->argv[i];
@@ -68,8 +70,12 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
         set_channel_variables(runner, &environment);
-    struct shebang shebang;
-    AUTO_FREE const char **argv = new_arguments(definition, &shebang);
+    struct shebang shebang = {0};
+    AUTO_FREE char *script_path =
+        definition->script
+            ? script_file_create(runner->dir.directory, &run->id, definition->script, check->user.user)
+            : NULL;
+    AUTO_FREE const char **argv = new_arguments(definition, script_path, &shebang);
     // The cast is safe, because exec does not modify the strings.
     struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                     .environment = environment.entries,
@@ -78,6 +84,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .directory = definition->directory,
                                     .standard_input = input_of(check),
                                     .script = definition->script,
+                                    .script_index = shebang.argument[0] ? 2 : 1,
                                     .env_file = check->env_file,
                                     .secrets = check->secrets,
                                     .gets_own_program = is_channel,
@@ -140,6 +147,7 @@ void start_ended(struct runner *runner, struct processes_run *run)
     if (ledger_status_is(run->frame.status, LEDGER_IS_COMMAND_FAILURE) ||
         (run->frame.status == LEDGER_OK && run->has_output_patterns))
         run->frame.receipt = run->receipt;
+    script_file_remove(runner->dir.directory, &run->id);
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));

@@ -1,7 +1,10 @@
 # test_scripts.py - scripts that are stored in their job: running, round trips, job files, policy and bad input.
 import os
 import pathlib
+import shutil
+import subprocess
 import sys
+import unittest
 
 import fleet
 import fleet_case
@@ -27,7 +30,7 @@ class Scripts(fleet_case.FleetCase):
 
     def test_interpreter_arguments_user_and_policy(self):
         node = self.node
-        path = self.write("x", '#!/usr/bin/env bash\nchmod u+w $0; (echo >> $0) 2>&- || echo "sealed ${@^^} $(id -un) $(cat)"\n')
+        path = self.write("x", '#!/usr/bin/env bash\n[ -O $0 ] || chmod a+w $0 2>&-; (echo >> $0) 2>&- || echo "sealed ${@^^} $(id -un) $(cat)"\n')
         node.run("add", "job", "--user", USER, "--stdin", "input", "--script", path, "--", "a", "b")
         os.unlink(path)
         self.assertEqual(self.output("job"), f"sealed A B {USER} input\n")
@@ -40,6 +43,33 @@ class Scripts(fleet_case.FleetCase):
             self.assertEqual(node.runs("job")[0]["reason_code"], code)
         node.run("set", "job", "--", "echo", "plain")
         self.assertEqual(self.output("job"), "plain\n")
+
+    def test_interpreters_that_need_a_real_file(self):
+        pool = 'import multiprocessing as m\ndef f(): return 42\nif __name__ == "__main__":\n' \
+               '    with m.get_context("spawn").Pool(1) as pool: print(pool.apply(f))\n'
+        for job, script in (("node", f"#!{shutil.which('node')}\nconsole.log(42)\n"), ("python", f"#!{sys.executable}\n{pool}")):
+            self.node.add(job, "--time-limit", "1m", "--script", self.write("x", script))
+            self.assertEqual(self.output(job), "42\n")
+        self.assertEqual(os.listdir(f"{self.node.directory}/scripts"), [])
+
+    @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+    def test_the_file_is_private_and_lasts_as_long_as_its_run(self):
+        node, folder = self.node, pathlib.Path(self.node.directory, "scripts")
+        node.run("add", "job", "--user", USER, "--script", self.write("x", "#!/bin/sh -e\necho $0; exec sleep $1\n"), "--", "0")
+        for mode in (0o700, 0o777):  # the user cannot reach the file; anybody could replace it
+            os.chmod(self.fleet.folder, mode)
+            self.assertEqual(self.output("job"), "/proc/self/fd/99\n")
+        os.chmod(self.fleet.folder, 0o711)
+        node.run("run", "job", "--", "999")
+        [path] = fleet.wait_until(lambda: list(folder.iterdir()), 30, "the run has its file")
+        path.with_name("0" * len(path.name)).touch()
+        node.run("restart")
+        self.assertEqual(list(folder.iterdir()), [path])
+        for user, status in ((USER, 0), ("daemon", 1)):
+            self.assertEqual(subprocess.run(["cat", path], user=user, capture_output=True, check=False).returncode, status)
+        node.kill()
+        node.start()
+        self.assertEqual(list(folder.iterdir()), [])
 
     def test_round_trips_keep_every_byte(self):
         node, endings = self.node, ("", "\n", "\n\n\n", "\n\x1b\n")
