@@ -30,6 +30,8 @@ static unsigned count_short_runs(const struct jobs *jobs, const struct job *job)
         const struct attempts_row *due = &job->attempts.items[i];
         const enum ledger_status status = status_of(jobs, job, due);
         const int64_t end_ms = status == LEDGER_OPEN ? jobs->self->wall_ms : due->settled_ms;
+        if (status != LEDGER_OPEN && end_ms < due->key.due_ms)
+            break; // the clock was set back, so the duration is unknown
         if (due->key.due_ms <= since_ms || status == LEDGER_CANCELLED ||
             end_ms - MAX_OF(due->key.due_ms, attempts_first_claimed_ms(due)) >= SERVICES_STABLE_MS)
             break;
@@ -55,12 +57,20 @@ int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
 {
     if (!job->spec.is_service || !job->attempts.count || services_is_crash_looping(jobs, job))
         return 0;
+    // Runs without a due time, such as fill-in runs after the clock was set back, are first in the table.
+    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++)
+        if (status_of(jobs, job, &job->attempts.items[i]) == LEDGER_OPEN)
+            return attempts_first_claimed_ms(&job->attempts.items[i]);
     const struct attempts_row *last = &job->attempts.items[job->attempts.count - 1];
     return status_of(jobs, job, last) == LEDGER_OPEN ? last->key.due_ms : 0;
 }
 
 bool services_is_superseded(const struct job *job, const struct attempts_key *key, const struct run_id *run)
 {
+    // A fill-in run has no due time to compare, so only its own record can show that it was given up.
+    const struct attempts_row *own = key->due_ms ? NULL : attempts_find(&job->attempts, key);
+    if (own)
+        return own->skip != LEDGER_OPEN;
     for (size_t i = job->attempts.count; key->due_ms && i-- > 0;) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->key.due_ms < key->due_ms || attempts_key_compare_series(&due->key, key) != 0)
