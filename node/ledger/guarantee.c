@@ -1,5 +1,7 @@
 #include "node/ledger/guarantee.h"
 
+#include <string.h>
+
 const char *guarantee_undated_kind(const struct definition_trigger *trigger)
 {
     static const char *const NAMES[] = {[DEFINITION_BOOT] = "boot",
@@ -23,6 +25,8 @@ struct reason guarantee_find_obstacle(const struct definition *definition)
         if (trigger->kind == DEFINITION_EVERY && trigger->from_end)
             return reason_make(REASON_GUARANTEE_FIXED_DELAY);
     }
+    if (definition->webhook.gateways && strchr(definition->webhook.gateways, ','))
+        return reason_make(REASON_GUARANTEE_GATEWAYS);
     return definition->spread == DEFINITION_SPREAD_ALL ? reason_make(REASON_GUARANTEE_PER_NODE)
                                                        : (struct reason){0};
 }

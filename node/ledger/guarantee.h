@@ -7,7 +7,7 @@
 
 // Returns why the definition cannot have the guarantee that it asks for, or the empty reason if it can.
 struct reason guarantee_find_obstacle(const struct definition *definition);
-// Returns "boot", "member", "file" or "alert" if the runs of this trigger have no date, otherwise NULL. The
+// Returns the name of the trigger's kind, such as "boot", if its runs have no date, otherwise NULL. The
 // runs that depend on them have none either.
 const char *guarantee_undated_kind(const struct definition_trigger *trigger);
 

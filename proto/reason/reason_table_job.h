@@ -253,7 +253,13 @@
     ROW(BY_ALERT_ZONES_AGREE, OTHER, "alert: time zone data agrees again") \
     ROW(BY_ALERT_NODE_OFFLINE, OTHER, "alert: a node is offline") \
     ROW(BY_ALERT_NODE_WAS_OFFLINE, OTHER, "alert: jobs missed runs while a node was offline") \
-    ROW(BY_ALERT_NODE_ONLINE, OTHER, "alert: a node is back online")
+    ROW(BY_ALERT_NODE_ONLINE, OTHER, "alert: a node is back online") \
+    ROW(WEBHOOK_GATEWAY_MISSING, OTHER, \
+        "the webhook's gateway {node} is no longer a peer of this fleet; choose another with `katydid hook set " \
+        "{job:job} --gateway NODE`") \
+    ROW(GUARANTEE_GATEWAYS, DENIED, \
+        "at-most-once cannot be combined with several webhook gateways, because each could start the same " \
+        "delivery|; give `katydid hook` one --gateway")
 // clang-format on
 
 #endif

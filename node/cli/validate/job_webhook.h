@@ -14,7 +14,7 @@ int job_webhook_add_trigger(struct job_schema_job *job, struct arena *arena) WAR
 // notice.
 int job_webhook_keep(struct job_schema_job *job, const struct job_view *present,
                      struct arena *arena) WARN_UNUSED;
-// Checks that the signer may use the webhook's gateways. Prints a notice if none is in the fleet.
+// Checks that the job and its signer may use the webhook's gateways. Prints a notice if none is in the fleet.
 int job_webhook_check(struct session *session, const struct definition *definition) WARN_UNUSED;
 
 #endif

@@ -185,11 +185,12 @@ static struct health_summary summarize(const struct schedule *schedule, const st
     if (!job->spec.is_per_node)
         add_former_tasks(schedule, job, &summary);
     // A service that is up is healthy. Its last failure is hidden until the run is stable and counts as a
-    // success, so that a crash loop does not begin with alerts about recoveries.
+    // success, so that a crash loop does not begin with alerts about recoveries. So is a failure that looks
+    // newer, after the clock was set back.
     const int64_t up_ms = services_up_since_ms(schedule->jobs, job);
     if (up_ms && schedule->self->wall_ms - up_ms >= SERVICES_STABLE_MS)
         summary.good_ms = MAX_OF(summary.good_ms, up_ms);
-    else if (up_ms)
+    if (up_ms && (schedule->self->wall_ms - up_ms < SERVICES_STABLE_MS || summary.bad_ms > up_ms))
         summary.bad_ms = 0;
     return summary;
 }
@@ -379,16 +380,19 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     }
 }
 
-// Reports a problem of the job's webhook on this gateway, unless the job has a worse one.
-static void check_webhook(const struct schedule *schedule, const struct job *job, struct health_check *ret)
+// Reports a problem of the job's webhook, unless the job has a worse one.
+static void check_webhook(const struct schedule *schedule, const struct job *job,
+                          enum health_audience audience, struct health_check *ret)
 {
     if (!job->spec.has_webhook || job->spec.is_paused || health_is_bad(ret->summary.state))
         return;
     const int64_t since_ms = webhooks_find_problem(schedule->sources, job->name, &ret->problem);
-    if (!since_ms)
+    const bool checks_gateways = health_is_responsible(job) || audience == HEALTH_FOR_CLIENT;
+    if (!since_ms &&
+        !(checks_gateways && webhooks_find_missing_gateway(schedule->sources, job, &ret->problem)))
         return;
     ret->summary.state = HEALTH_PROBLEM;
-    ret->summary.since_ms = since_ms;
+    ret->summary.since_ms = since_ms ? since_ms : job->health.problem_ms;
     ret->summary.is_outage = false;
 }
 
@@ -401,7 +405,7 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
         return;
     }
     check_job(schedule, job, audience, ret);
-    check_webhook(schedule, job, ret);
+    check_webhook(schedule, job, audience, ret);
     if (!job->spec.is_per_node || job->spec.is_paused || audience == HEALTH_FOR_ALERTS)
         return;
     check_offline_nodes(schedule, job, audience, ret);

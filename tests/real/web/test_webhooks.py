@@ -62,6 +62,37 @@ class Webhooks(fleet_case.FleetCase):
         two.stop()
         self.node.run("hook", "list", status=5)
 
+    def test_at_most_once_allows_one_gateway(self):
+        node, both = self.node, ("--gateway", "one", "--gateway", "two")
+        for name in ("two", "three"):
+            self.fleet.join(name, node)
+        fleet.wait_until(lambda: node.run("voters", "set", "one", "two", "three", status=None).returncode == 0, 60, "there are voters")
+        url = self.hook("add", *both)[0]
+        self.assertIn("one --gateway", node.run("set", "deploy", "--at-most-once", status=1).stderr)
+        self.hook("set", "--gateway", "one")
+        node.run("set", "deploy", "--at-most-once")
+        text = node.run("export").stdout
+        self.assertIn("one --gateway", node.run("hook", "set", "deploy", *both, status=1).stderr)
+        self.assertEqual([post(url, "once", "webhook-id: 1") for _ in range(2)], [ACCEPTED, DUPLICATE])
+        self.expect_runs("once")
+        node.run("set", "deploy", "--unset", "guarantee")
+        self.hook("set", *both)
+        self.assertIn("one --gateway", node.run("apply", "-", stdin=text, status=1).stderr)
+
+    def test_status_names_a_gateway_that_is_no_peer(self):
+        def is_reported(name):
+            return f"gateway {name} is no longer" in str(self.node.status()["problems"])
+
+        self.hook("add")
+        for name, remove in (("two", lambda node: self.node.run("role", node.name, "worker")), ("three", lambda node: node.run("leave"))):
+            gateway = self.fleet.join(name, self.node)
+            self.hook("set", "--gateway", name)
+            self.assertFalse(is_reported(name))
+            remove(gateway)
+            fleet.wait_until(lambda name=name: is_reported(name), 30, f"status names {name}")
+        self.node.run("restart")
+        fleet.wait_until(lambda: is_reported("three"), 30, "status names it after a restart")
+
     def test_refusals_are_answered_and_counted(self):
         [url] = self.hook("add")
         for _ in range(3):

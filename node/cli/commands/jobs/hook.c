@@ -266,7 +266,8 @@ static json_t *url_of(struct session *session, const struct definition_webhook *
                         token);
 }
 
-// Prints the URLs if there is a new `token`, and then waits for the gateways.
+// Waits for the gateways, and prints the URLs if there is a new `token`. Before it has answered, the address
+// of a node that has just joined may be unknown.
 static int report(const struct command_line *line, struct session *session,
                   const struct definition *definition, const char *token)
 {
@@ -274,6 +275,12 @@ static int report(const struct command_line *line, struct session *session,
     json_auto_t *gateways = split_list(definition->webhook.gateways);
     json_auto_t *urls = json_array();
     const bool is_json = command_line_has(line, "json");
+    const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;
+    int status = COMMAND_DONE;
+    for (size_t i = 0; i < json_array_size(gateways); i++)
+        if (confirm_gateway(session, definition, json_string_value(json_array_get(gateways, i)),
+                            deadline_ms) != COMMAND_DONE)
+            status = COMMAND_PARTIAL;
     for (size_t i = 0; token[0] && i < json_array_size(gateways); i++) {
         json_array_append_new(urls, url_of(session, &definition->webhook,
                                            json_string_value(json_array_get(gateways, i)), token));
@@ -288,13 +295,6 @@ static int report(const struct command_line *line, struct session *session,
                      name);
     else
         print_line("%s the webhook of %s", definition->webhook.gateways ? "changed" : "removed", name);
-    fflush(stdout);
-    const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;
-    int status = COMMAND_DONE;
-    for (size_t i = 0; i < json_array_size(gateways); i++)
-        if (confirm_gateway(session, definition, json_string_value(json_array_get(gateways, i)),
-                            deadline_ms) != COMMAND_DONE)
-            status = COMMAND_PARTIAL;
     return status;
 }
 

@@ -161,6 +161,32 @@ int64_t webhooks_find_problem(const struct trigger_sources *sources, const char 
     return webhook->refusals[latest].first_ms;
 }
 
+static bool is_peer(const struct trigger_sources *sources, const char *name)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
+        if (strcmp(node->name, name) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name &&
+            fleet_state_of(sources->fleet, &node->id) != FLEET_LEFT)
+            return true;
+    return false;
+}
+
+bool webhooks_find_missing_gateway(const struct trigger_sources *sources, const struct job *job,
+                                   struct reason *ret_problem)
+{
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    for (const char *rest = definition ? definition->webhook.gateways : NULL; rest && *rest;) {
+        char name[NAME_SIZE];
+        const size_t size = strcspn(rest, ",");
+        snprintf(name, sizeof name, "%.*s", (int)size, rest);
+        rest += size + (rest[size] == ',');
+        if (!is_peer(sources, name)) {
+            *ret_problem = reason_make(REASON_WEBHOOK_GATEWAY_MISSING, name, job->name);
+            return true;
+        }
+    }
+    return false;
+}
+
 // --- the list of endpoints ---
 
 void webhooks_on_job(struct webhooks *webhooks, const struct job *job)

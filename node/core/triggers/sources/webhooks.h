@@ -107,5 +107,9 @@ void webhooks_on_listener(struct trigger_sources *sources, const struct webhook_
 // it has none.
 int64_t webhooks_find_problem(const struct trigger_sources *sources, const char *job,
                               struct reason *ret_problem);
+// Finds a gateway of the job that has left, was expelled or became a worker, and so cannot report that
+// itself.
+bool webhooks_find_missing_gateway(const struct trigger_sources *sources, const struct job *job,
+                                   struct reason *ret_problem);
 
 #endif
