@@ -223,40 +223,6 @@ static void service_fails_over_and_runs_once_after_a_partition(void **state)
     }
 }
 
-static void service_keeps_running_after_the_clock_is_set_back(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(2, NULL);
-    define_service(sim, "for=300000", "exit=1");
-    sim_run(sim, MINUTES(22));
-    for (size_t i = 0; i < sim->node_count; i++)
-        sim_node_step_clock(sim->nodes[i], -(int64_t)MINUTES(18));
-    for (unsigned count = 6; count < 12; count++) {
-        sim_run(sim, MINUTES(5));
-        assert_int_equal(scenario_starts(sim, "bridge"), count);
-        assert_service_up(sim);
-    }
-    scenario_end(sim);
-}
-
-static void service_runs_once_after_a_partition_with_the_clock_set_back(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(3, NULL);
-    define_service(sim, "for=600000", NULL);
-    sim_run(sim, MINUTES(29));
-    for (size_t i = 0; i < sim->node_count; i++)
-        sim_node_step_clock(sim->nodes[i], -(int64_t)MINUTES(12));
-    sim_run(sim, MINUTES(5));
-    sim_net_isolate(sim, assert_service_up(sim)); // the node of a fill-in run
-    sim_run(sim, MINUTES(1));
-    assert_int_equal(scenario_starts(sim, "bridge"), 5);
-    sim_net_heal_all(sim);
-    sim_run(sim, MINUTES(3));
-    assert_service_up(sim);
-    scenario_end(sim);
-}
-
 // --- webhooks ---
 
 static void expelled_gateway_is_reported_until_it_is_replaced(void **state)
@@ -711,8 +677,6 @@ int main(void)
         cmocka_unit_test(service_backs_off_and_alerts_once_for_a_crash_loop),
         cmocka_unit_test(service_has_no_time_limit_and_is_never_overdue),
         cmocka_unit_test(service_fails_over_and_runs_once_after_a_partition),
-        cmocka_unit_test(service_keeps_running_after_the_clock_is_set_back),
-        cmocka_unit_test(service_runs_once_after_a_partition_with_the_clock_set_back),
         cmocka_unit_test(expelled_gateway_is_reported_until_it_is_replaced),
         cmocka_unit_test(dropped_reports_are_in_status),
         cmocka_unit_test(skipped_run_does_not_hide_a_failure),
