@@ -481,10 +481,10 @@ const struct job_key job_keys[] = {
             .default_text = "1M", .heading = "Output and history")},
     {"keep", NULL, TYPE(MAP, 0),
      NO_OPTION("history retention: a finished run and its output are deleted when either limit is exceeded")},
-    {"keep", "for", JOB(SPAN, keep_ms, ANY_SPAN), NO_OPTION("how long to keep history",
+    {"keep", "for", JOB(SPAN, keep_ms, ANY_SPAN), OPTION("keep-for", "DUR", "how long to keep history",
             .default_text = "30d")},
     {"keep", "runs", JOB(NUMBER, keep_runs, KEEP_RUNS_MAX),
-     NO_OPTION("how many of the most recent due times to keep; 0 selects the default",
+     OPTION("keep-runs", "N", "how many of the most recent due times to keep; 0 selects the default",
             .default_text = "10000")},
     {0},
 };

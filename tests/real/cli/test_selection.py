@@ -37,6 +37,12 @@ class Selection(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(self.one.ended("once", "ok")) == 2, 30, "the job has run again")
         self.assertEqual(len(self.one.ask("runs", "once")["items"]), 2)
 
+    def test_retention_options(self):
+        self.one.add("brief", "--keep-runs", "3", "--keep-for", "2d", "--", "true")
+        for options, kept in ((("--keep-runs", "5"), "{for: 2d, runs: 5}"), (("--unset", "keep-for"), "{runs: 5}")):
+            self.one.run("set", "brief", *options)
+            self.assertIn(f"keep: {kept}", self.one.run("export").stdout)
+
     def test_patterns(self):
         self.apply("a1", "a2", "b", "lab/a3")
         self.one.run("notify", "add", "phone", "http://127.0.0.1:9/", "--no-test")
