@@ -493,6 +493,8 @@ static void tick(struct runner *runner)
 {
     durable_start_tick(runner);
     uint64_t now_ms = clock_now_ms();
+    runner_check_gap(
+        runner); // or the watchdog would blame the network process for a suspension since the poll
     processes_tick(&runner->processes, now_ms);
     spawn_pool_tick(runner->spawn_pool, now_ms);
     runner_report_new(runner, now_ms);

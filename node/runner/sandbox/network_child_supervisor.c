@@ -305,7 +305,7 @@ static uint64_t silence_ms(const struct child *child)
 
 bool child_tick(struct child *child, uint64_t now_ms)
 {
-    if (child_is_connected(child) && now_ms - child->last_frame_ms >= silence_ms(child))
+    if (child_is_connected(child) && now_ms >= child->last_frame_ms + silence_ms(child))
         child_kill(child, "not responding");
     if (child->is_stopping && now_ms >= child->stop_at_ms)
         child_kill(child, "did not stop in time");

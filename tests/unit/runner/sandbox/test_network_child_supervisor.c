@@ -196,6 +196,7 @@ static void silent_child_is_killed_unless_runner_was_suspended(void **state)
     assert_false(child_tick(&world->child, 2000 + CHILD_SILENCE_MS - 1));
     assert_int_equal(world->child.state, CHILD_UP);
     child_reset_watchdog(&world->child, 100000);
+    assert_false(child_tick(&world->child, 99999)); // the caller read its clock before the reset
     assert_false(child_tick(&world->child, 100000 + CHILD_SILENCE_MS - 1));
     assert_int_equal(world->child.state, CHILD_UP);
     assert_false(child_tick(&world->child, 100000 + CHILD_SILENCE_MS));
