@@ -119,7 +119,8 @@ static struct reason explain_wait_limit(const struct schedule *schedule, const s
         return reason_make(REASON_REQUEST_EXPIRED_IN_QUEUE);
     if (pending->entry && pending->entry->is_gated)
         return reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, permits_group_name(permits_of(pending->entry)));
-    if (pending->entry)
+    // An edit takes the job's attempts out of the queue for a moment.
+    if (pending->entry || (!definition->when.count && schedule_is_unblocked(schedule, job, pending)))
         return reason_make(REASON_WAIT_LIMIT_QUEUE, limit_ms);
     bool is_held = definition->when.count && !job->run_count;
     return reason_make(is_held ? REASON_WAIT_LIMIT_CONDITIONS : REASON_WAIT_LIMIT_PREVIOUS_RUN, limit_ms);

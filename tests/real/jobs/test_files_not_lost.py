@@ -153,6 +153,8 @@ class FilesNotLost(fleet_case.FleetCase):
         self.wait_idle()
         self.one.run("resume", "ingest")
         self.wait_open_run()
+        fleet.wait_until(lambda: any(row["waited_ms"] > 1500 and not row["outcome"] for row in self.one.runs("ingest")), 30,
+                         "the run has waited for longer than its new limit")
         self.one.run("set", "ingest", "--quiet-for", "200ms", "--wait-limit", "1s")
         codes = lambda: {row["reason_code"] for row in self.one.ended("ingest", "missed")}
         self.assertEqual(fleet.wait_until(codes, 30, "a run gives up waiting"), {"wait_limit_queue"})
