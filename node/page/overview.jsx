@@ -18,18 +18,30 @@ function Conflicts() {
     return total > 0 && <p class="note warn"><a href={linkTo("settle")}>{count(total, "job has", "jobs have")} conflicting edits</a>; only one version is in effect</p>;
 }
 
+const hasFailed = (batch) => batch.outcome !== "cancelled" && batch.tasks_failed + batch.tasks_not_run > 0;
+
+const FailedBatches = ({ batches }) => batches.length > 0 && (
+    <p class="note warn">
+        <a href={linkTo("batches")}>{count(batches.length, "batch has", "batches have")} unsuccessful tasks</a>:{" "}
+        {batches.slice(0, ROW_COUNT).map(({ batch }) => batch).join(", ")}{batches.length > ROW_COUNT && ", …"}
+    </p>
+);
+
 function Head({ node, members }) {
+    const batches = itemsOf(useQuery("/v1/batches", {}).answer, "batch").filter(hasFailed);
+    const [word, tone] = node.findings.length ? ["Needs attention", "bad"] : batches.length ? ["Check the batches", "warn"] : ["No problems", "good"];
     const offline = node.members.dead, unheard = members.filter(({ state }) => state === "unconfirmed").length;
     const all = node.members.alive + node.members.suspect + offline + unheard;
     return (
         <>
-            <h1>{node.findings.length ? <State word="Needs attention" tone="bad" /> : <State word="No problems" tone="good" />}</h1>
+            <h1><State word={word} tone={tone} /></h1>
             <p class="quiet summary">
                 {count(all, "node")}{offline > 0 && `, ${number(offline)} offline`}{unheard > 0 && `, ${number(unheard)} never seen`}
                 {node.drained && ", this node drained"};{" "}
                 {count(node.jobs, "job")}{node.paused > 0 && `, ${number(node.paused)} paused`}
             </p>
             <Findings findings={useFindings(node.findings, members)} />
+            <FailedBatches batches={batches} />
             <Conflicts />
         </>
     );

@@ -136,6 +136,14 @@ static int wait_for_job(const struct waiting *waiting, const struct listener *li
                          name_short_job(listener->job), name_short_job(listener->job));
 }
 
+void event_runs_notice_unheard(struct session *session, const struct event_record *event)
+{
+    CLEANUP(waiting_deinit) struct waiting waiting = {.event = event};
+    if (job_view_each(&session->client, &session->trust, add_listener, &waiting) == COMMAND_DONE &&
+        !waiting.count)
+        print_notice("no job listens for the event %s; `katydid jobs` shows the triggers", event->name);
+}
+
 int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
                     json_t *items)
 {

@@ -10,5 +10,7 @@
 // succeeded.
 int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
                     json_t *items) WARN_UNUSED;
+// Prints a notice if no job listens for the operator's event.
+void event_runs_notice_unheard(struct session *session, const struct event_record *event);
 
 #endif

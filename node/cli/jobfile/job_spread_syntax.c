@@ -136,7 +136,7 @@ static void explain_rolling(const struct spread *spread, struct phrase *phrase)
 {
     char wait[DURATION_TEXT_SIZE];
     duration_print(spread->wait_ms, wait);
-    phrase_add(phrase, "on all nodes: ");
+    phrase_add(phrase, "on matching nodes: ");
     if (spread->canary_count)
         phrase_add(phrase, "%u first, then ", (unsigned)spread->canary_count);
     phrase_add(phrase, "%s at a time", describe_batch(spread).text);

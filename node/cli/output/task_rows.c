@@ -48,7 +48,7 @@ static void add_row(struct grid *grid, const struct control_run *row)
 
 void task_rows_print(const struct task_rows *tasks)
 {
-    static const char *const HEADINGS[] = {"PART", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
+    static const char *const HEADINGS[] = {"TASK", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < tasks->count; i++)

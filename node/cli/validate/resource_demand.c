@@ -21,6 +21,7 @@ static void add_member(struct demand_nodes *nodes, const struct control_member *
     *APPEND(nodes->members, nodes->count, nodes->capacity) = (struct control_member){
         .name = arena_text(arena, bytes_of_text(member->name)),
         .self = member->self,
+        .is_worker = member->is_worker,
         .labels = {copy(arena, labels->items, labels->count, sizeof *labels->items), labels->count},
         .capacity = {copy(arena, capacity->items, capacity->count, sizeof *capacity->items),
                      capacity->count}};
@@ -218,7 +219,8 @@ int demand_check_among(struct session *session, const struct definition *definit
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     warn_unknown_nodes(definition, nodes);
-    warn_workers(session, definition, nodes);
+    if (!nodes->omits_worker_advice)
+        warn_workers(session, definition, nodes);
     if (definition->demand.count)
         RETURN_IF_ERROR(check_capacity(session, definition, nodes));
     return check_spread(definition, count_matching(session, definition, nodes));
@@ -226,11 +228,34 @@ int demand_check_among(struct session *session, const struct definition *definit
 
 int demand_check(struct session *session, const struct definition *definition)
 {
-    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {.omits_worker_advice = true};
     // If the job is restricted to a node that does not exist, mark that name as already warned about. The
     // agent gives the same warning when the job is saved.
     memcpy(nodes.last_unknown, definition->node, sizeof nodes.last_unknown);
     return demand_check_among(session, definition, &nodes);
+}
+
+void demand_notice_offline(struct client *client, const struct definition *definition,
+                           const struct node_id *targets, size_t target_count)
+{
+    struct print_text name = {""};
+    size_t count = 0, offline_count = 0;
+    if (!target_count && !definition_chooses_nodes(definition))
+        return;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_MEMBER, &reply);) {
+        const struct control_member *member = &reply.is.member;
+        if (member->state == CONTROL_LEFT ||
+            !definition_selects(definition, member->name, &member->labels, member->is_worker) ||
+            (target_count && !node_id_is_among(&member->node, targets, target_count)))
+            continue;
+        count++;
+        offline_count += member->state == CONTROL_DEAD;
+        name = print_format("%s", member->name);
+    }
+    if (count && offline_count == count)
+        print_notice("%s%s offline, so nothing can start now; see `katydid members`", name.text,
+                     count > 1 ? " and all other matching nodes are" : ", the only matching node, is");
 }
 
 void demand_nodes_deinit(struct demand_nodes *nodes)

@@ -10,10 +10,11 @@
 #include "node/cli/client/session.h"
 
 struct demand_nodes {               // cache of the fleet's nodes; starts zeroed, filled on first use
-    struct control_member *members; // owned; only name, self, labels and capacity are set
+    struct control_member *members; // owned; only name, self, is_worker, labels and capacity are set
     size_t count, capacity;
     struct arena arena; // memory that `members` points into
     bool is_loaded;
+    bool omits_worker_advice;     // the agent gives it when a single job is saved
     char last_unknown[NAME_SIZE]; // last unknown node name that was warned about, to avoid repeats
 };
 
@@ -23,6 +24,10 @@ int demand_check(struct session *session, const struct definition *definition) W
 // Like demand_check(), but reuses the node list in `nodes` when many jobs are checked.
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes) WARN_UNUSED;
+
+// Prints a notice if every node that the job selects is offline. If there are `targets`, only those count.
+void demand_notice_offline(struct client *client, const struct definition *definition,
+                           const struct node_id *targets, size_t target_count);
 
 // Fetches the node list from the agent, unless `nodes` is already filled.
 int demand_nodes_load(struct client *client, struct demand_nodes *nodes) WARN_UNUSED;

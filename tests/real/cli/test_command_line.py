@@ -93,6 +93,10 @@ class CommandLine(fleet_case.FleetCase):
         self.assertIn("backup duplicates backup-nas and is not in the files", answer.stderr)
         self.one.run("rm", "backup")
         self.assertEqual(self.one.run("apply", "-", *user, stdin=jobs % "backup-nas").stderr, "")
+        for name, trigger, is_duplicate in (("a", "after: other", False), ("b", "after: backup-nas", False), ("c", "after: other", True),
+                                            ("d", "event: x", False), ("e", "event: y", False)):
+            answer = self.one.run("apply", "-", *user, stdin=f"katydid: 1\njobs: {{{name}: {{{trigger}, shell: date}}}}")
+            self.assertEqual("duplicates" in answer.stderr, is_duplicate, name)
 
     def test_similar_job_warning_is_printed_once(self):
         job = "  %s: {every: 1000d, shell: 'true'}\n"

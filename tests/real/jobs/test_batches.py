@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import os
 import pty
+import shlex
 import subprocess
 
 import fleet
@@ -144,13 +145,41 @@ class Batches(fleet_case.FleetCase):
                 (objects, lines_of({"demand": {"gpu": n + 1}} for n in range(1001)), "1000 chunks"),
                 ((*objects, "--operator", key), '{}\n{"priority": 31}', "priority")):
             answer = node.run("submit", *options, *fleet.USER, "--", "true", stdin=text, status=None)
-            self.assertIn(answer.returncode, (1, 2), message)
+            self.assertIn(answer.returncode, (fleet.NOT_FOUND,) if message == "no node matches" else (1, 2), message)
             self.assertRegex(answer.stderr, rf"^katydid: .*{message}.*\n$")
         self.assertEqual(node.ask("batches")["items"], [])
         for words in (("wait",), ("retry", "--failed"), ("cancel", "--batch"), ("logs", "--task", "1")):
             node.run(*words, "none", status=fleet.NOT_FOUND)
         self.submit("theirs", [{}], "false", "--operator", key, "--wait", status=fleet.FAILED)
         self.assertIn("student", node.run("retry", "theirs", "--failed", status=fleet.FAILED).stderr)
+
+    def test_unused_input_is_noticed(self):
+        self.node.start()
+        submit = shlex.join(self.node.command("submit", *fleet.USER))
+        for command, notice, count in (("%s -- echo", "add --each-line -", 1), ("%s --each-line - --shell 'echo $HOME'", "does not mention", 1),
+                                       ("%s --each-line - -- echo {}.txt", "not replaced", 1), ("%s --each-line - --shell 'echo ${1}'", "^$", 1),
+                                       ("while read n; do %s -- echo $n; done", "^$", 3)):
+            answer = subprocess.run(f"{command % submit} <<END\n1\n2\n3\nEND" if count > 1 else f"exec {command % submit} <<END\n1\nEND",
+                                    shell=True, capture_output=True, text=True, env=self.fleet.environment, check=True)
+            self.assertRegex(answer.stderr, notice)
+            self.assertEqual(answer.stdout.count("submitted"), count)
+
+    def test_offline_node_is_named(self):
+        node = self.node
+        node.start()
+        two = self.fleet.join("two", node, "--label", "a=b")
+        fleet.wait_until(lambda: node.status()["members"]["alive"] == 2, 60, "two is online")
+        self.assertIn("on matching nodes", node.run("add", "job", "--where", "a=b", "--rolling", "25%", *fleet.USER, "--", "true").stdout)
+        online = node.run("run", "job", "--wait")
+        self.assertEqual(("TASK" in online.stdout, online.stderr), (True, ""))
+        two.stop()
+        fleet.wait_until(lambda: node.status()["members"]["dead"], 60, "two is offline")
+        for words in (("run", "job"), ("submit", "--batch", "x", "--node", "two", *fleet.USER, "--", "true")):
+            self.assertIn("two, the only matching node, is offline", node.run(*words).stderr)
+        with subprocess.Popen(node.command("wait", "x"), text=True, stderr=subprocess.PIPE, env=self.fleet.environment) as waiting:
+            notice = waiting.stderr.readline()
+            waiting.kill()
+        self.assertRegex(notice, "two.* offline")
 
     def test_local_policy_judges_the_arguments(self):
         with open(self.fleet.path("policy"), "w", encoding="ascii") as file:

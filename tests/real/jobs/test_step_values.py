@@ -115,6 +115,9 @@ class StepValues(fleet_case.FleetCase):
         one.add("each", "--event", "dep*", "--spread", "all", "--quiet-for", "1s", "--", "true")
         one.add("nodes-only", "--event", "deploy", "--event-from", "nodes", "--", "false")
         one.add("rare", "--event", "deploy", "--throttle", "1h", "--", "true")
+        self.assertIn("listens for the event dpeloy", one.run("emit", "dpeloy").stderr)
+        one.add("other", "--event", "ping", "--", "true")
+        self.assertEqual(one.run("emit", "ping").stderr, "")
         self.assertIn("slow: ok", one.run("emit", "deploy", "--wait").stdout)
         one.add("bad", "--event", "deploy", "--", "false")
         runs = one.ask("emit", "deploy", "--wait", status=fleet.FAILED)["runs"]

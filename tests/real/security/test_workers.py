@@ -43,6 +43,7 @@ class Workers(fleet_case.FleetCase):
 
         added = peer.run("add", "forgot", "--every", "30d", "--where", "site=field", *fleet.USER, "--", "true")
         self.assertIn("workers: yes", added.stderr)
+        self.assertIn("--workers", peer.run("submit", "--where", "site=field", *fleet.USER, "--", "true", status=fleet.NOT_FOUND).stderr)
         fleet.wait_until(lambda: "kiosk1 is a worker" in " ".join(peer.status()["problems"]), 60, "status reports the job")
         peer.run("set", "screen", "--unset", "node")
         self.assertEqual(peer.run("export").stdout.count("workers: yes"), 2)

@@ -223,6 +223,7 @@ class Work(fleet_case.FleetCase):
         tab.wait("tr", "^render . ?running 3 ok, 1 failed, 1 running")
         self.assertEqual([self.attributes(".progress", name) for name in ("aria-valuenow", "aria-valuemax")], [["4"], ["5"]])
         tab.go("#/now")
+        tab.wait(".note", "1 batch has unsuccessful tasks: render")
         self.click("batch render")
         tab.wait("tbody tr", r"\A2 frame-2 . ?failed exit 1 .*\Z")
         self.assertTrue(tab.fits_a_phone())

@@ -18,7 +18,7 @@ enum {
     POLL_MS_MAX = 2000,
     REST_FACTOR = 4,    // the pause after a query is at least this many times its duration
     REST_MS_MAX = 5000, // but no longer than this
-    STALLED_MS = 10000, // after this long without a running task, `wait` looks for the cause
+    STALLED_MS = 3000,  // after this long without a running task, `wait` looks for the cause
     MISSING_MS = 60000, // how long `wait` expects tasks that this node has not received
 };
 

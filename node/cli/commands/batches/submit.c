@@ -70,8 +70,9 @@ static int check_nodes(struct submission *submission, const struct definition *c
     for (size_t i = 0; i < nodes->count; i++)
         if (demand_may_run(&submission->session.signer, chunk, &nodes->members[i]))
             return demand_check_among(&submission->session, chunk, nodes);
-    return print_failure("no node matches, so nothing was submitted; `katydid members` shows names and "
-                         "labels, and workers need --workers");
+    return print_status(COMMAND_NOT_FOUND,
+                        "no node matches, so nothing was submitted; `katydid members` shows names and "
+                        "labels, and workers need --workers");
 }
 
 // Checks and signs a chunk whose task list is set. It will not expire before `expires_ms`.
@@ -261,7 +262,11 @@ int commands_submit(const struct command_line *line)
     const int status = append_tasks(&submission, &common, tasks);
     if (lock >= 0)
         close(lock);
-    return status == COMMAND_DONE ? report_submitted(&submission, tasks.count) : status;
+    if (status != COMMAND_DONE)
+        return status;
+    task_input_notice_unused(line, &common, tasks);
+    demand_notice_offline(&submission.session.client, &common, NULL, 0);
+    return report_submitted(&submission, tasks.count);
 }
 
 // --- retry and cancel ---

@@ -3,6 +3,8 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/calendar/trigger_error.h"
@@ -12,6 +14,9 @@
 #include "node/os/file.h"
 
 enum { INPUT_SIZE_MAX = 2 * 1024 * 1024 };
+
+static const char PLACEHOLDER_ADVICE[] = "{} is not replaced: a task's arguments are appended to the "
+                                         "command; to put them elsewhere, use \"$1\" with --shell";
 
 // The parsers below return NULL, or what is wrong with the line.
 
@@ -155,6 +160,43 @@ static int read_lines(const char *path, bool is_json, struct arena *arena, struc
     return tasks->count ? COMMAND_DONE : print_failure("%s has no tasks; give one task per line", source);
 }
 
+static bool uses_arguments(const char *shell)
+{
+    for (const char *at = strchr(shell, '$'); at; at = strchr(at + 1, '$'))
+        if (strspn(at + 1 + (at[1] == '{'), "123456789@*"))
+            return true;
+    return false;
+}
+
+// Returns true if unread data was piped or redirected to this very command. Input that the parent process
+// shares, as in a `while read` loop, is meant for the parent.
+static bool has_own_input(void)
+{
+    struct stat own, parent;
+    int size = 0;
+    if (isatty(STDIN_FILENO) || ioctl(STDIN_FILENO, FIONREAD, &size) != 0 || size <= 0 ||
+        fstat(STDIN_FILENO, &own) != 0)
+        return false;
+    return stat(print_format("/proc/%d/fd/0", (int)getppid()).text, &parent) != 0 ||
+           own.st_dev != parent.st_dev || own.st_ino != parent.st_ino;
+}
+
+void task_input_notice_unused(const struct command_line *line, const struct definition *definition,
+                              struct input_tasks tasks)
+{
+    bool has_arguments = false, has_placeholder = false;
+    for (size_t i = 0; i < tasks.count; i++)
+        has_arguments |= tasks.items[i].item.arguments.size > 0;
+    for (size_t i = 0; i < line->rest_count; i++)
+        has_placeholder |= strstr(line->rest[i], "{}") != NULL;
+    if (!command_line_has(line, "each-line") && !command_line_has(line, "tasks") && has_own_input())
+        print_notice("standard input was not read; for one task per line, add --each-line -");
+    else if (has_arguments && definition->shell && !uses_arguments(definition->shell))
+        print_notice("the --shell command does not mention the tasks' arguments; use \"$1\" or \"$@\"");
+    else if (has_arguments && has_placeholder)
+        print_notice("%s", PLACEHOLDER_ADVICE);
+}
+
 int task_input_read(const struct command_line *line, const struct definition *defaults, struct arena *arena,
                     struct input_tasks *ret_tasks)
 {
@@ -164,8 +206,7 @@ int task_input_read(const struct command_line *line, const struct definition *de
         return print_usage("--each-line and --tasks cannot be used together");
     for (size_t i = 0; path && i < line->rest_count; i++)
         if (strcmp(line->rest[i], "{}") == 0)
-            return print_usage("{} is not replaced: a task's arguments are appended to the command; to put "
-                               "them elsewhere, use \"$1\" with --shell");
+            return print_usage("%s", PLACEHOLDER_ADVICE);
     struct input_tasks tasks = {arena_alloc(arena, path ? TASK_LIST_BATCH_COUNT_MAX : 1, sizeof *tasks.items),
                                 !path};
     tasks.items[0] = (struct input_task){.item = {.number = 1, .length_ms = defaults->length_ms},

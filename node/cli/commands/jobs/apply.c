@@ -239,6 +239,12 @@ static struct hash hash_work(const struct definition *definition)
         triggers[i].period_ms = definition->triggers[i].period_ms;
         triggers[i].command = definition->triggers[i].command;
         triggers[i].expression = definition->triggers[i].expression;
+        triggers[i].jobs = definition->triggers[i].jobs;
+        triggers[i].job_count = definition->triggers[i].job_count;
+        triggers[i].outcome = definition->triggers[i].outcome;
+        triggers[i].path = definition->triggers[i].path;
+        if (triggers[i].kind != DEFINITION_AFTER) // there, `name` only seeds a window
+            triggers[i].name = definition->triggers[i].name;
     }
     return definition_content(&work);
 }

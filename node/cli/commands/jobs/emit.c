@@ -77,6 +77,8 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
     json_auto_t *runs = waits && command_line_has(line, "json") ? json_array() : NULL;
     if (!runs)
         print_done(line, event, &id, NULL);
+    if (!waits)
+        event_runs_notice_unheard(&session, event);
     const int status = waits ? event_runs_wait(&session, event, &id, runs) : COMMAND_DONE;
     if (runs)
         print_done(line, event, &id, runs);

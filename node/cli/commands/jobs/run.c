@@ -22,6 +22,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/wrap.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/core/triggers/backfill.h"
 #include "node/io/json/reply_json.h"
@@ -355,6 +356,8 @@ int run_request_submit(const struct command_line *line, struct session *session,
     if (status != COMMAND_DONE || session->is_printing)
         return status;
     voter_advice_notice_wait(&session->client, &session->view.signed_.definition);
+    demand_notice_offline(&session->client, &session->view.signed_.definition, request->targets,
+                          request->target_count);
     json_t *document =
         is_json ? json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id)) : NULL;
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
