@@ -157,8 +157,9 @@ const struct help_topic help_topics[] = {
      "--input VAR=JOB.KEY.\n\n"
      "Each upstream job starts a downstream job at most --rate times an hour: by default 60, or what the "
      "upstream schedule needs. Further runs wait. Results older than "
-     "1h (the catch-up window) start nothing. In a job file, write `after: {jobs: [a, b]}` to wait "
-     "for both; `after: [a, b]` is two separate triggers.\n",
+     "1h (the catch-up window) start nothing. In a job file, `after: [a, b]` waits "
+     "for both, and `after: {jobs: [a, b], wait: any}` runs after each. In a list that contains maps, each "
+     "item is a trigger of its own.\n",
      NULL},
     {"queues", "concurrency limits and the order of waiting runs",
      "A node runs up to 4 jobs per CPU core at once (`agent --slots`). Other runs wait in its "

@@ -123,6 +123,16 @@ static bool may_be_default(const struct job_key *key)
     return key && !key->trigger && !(key->flags & JOB_KEY_PER_JOB);
 }
 
+// Returns true if each item of the value stands for itself. A plain list of upstream jobs is one trigger
+// instead, so that `after: [a, b]` waits for both, as `--after a --after b` does.
+static bool is_repeated(const struct job_key *key, const struct job_file_node *node)
+{
+    bool is_plain = key->trigger == DEFINITION_AFTER && job_file_item(node, 0);
+    for (size_t i = 0; is_plain && job_file_item(node, i); i++)
+        is_plain = job_file_item(node, i)->text != NULL;
+    return key->flags & JOB_KEY_REPEATS && !is_plain;
+}
+
 // Reads the job's own value of `key`, or else the one under `defaults:`.
 static bool read_key(struct job_reading *reading, const struct job_key *key, const struct job_file_node *map)
 {
@@ -132,7 +142,7 @@ static bool read_key(struct job_reading *reading, const struct job_key *key, con
         node = job_file_find(reading->context->defaults, key->name);
     if (!node)
         return true;
-    if (!(key->flags & JOB_KEY_REPEATS))
+    if (!is_repeated(key, node))
         return read_value(reading, key, node);
     for (size_t i = 0; job_file_item(node, i); i++)
         if (!read_value(reading, key, job_file_item(node, i)) && !recover(reading))

@@ -67,6 +67,8 @@ class Recipes(fleet_case.FleetCase):
         self.assertIn("upload", self.follow("Two backups, then prune, then upload"))
         self.follow("Test that chain by hand")
         self.wait_output("uploading", "upload")
+        pruned, = self.nas.ended("prune")
+        self.assertGreaterEqual(pruned["started"], self.nas.ended("documents")[0]["ended"])
         self.follow("A script from your laptop, on every node")
         self.wait_output("Filesystem", "diskcheck", "--node", "pi2")
         self.follow("An HTTP call or a container")

@@ -67,7 +67,7 @@ class Commands(voter_case.VoterCase):
         self.assertEqual((nas.ask("show", "plain")["guarantee"], nas.run("export").stdout), ("at-most-once", exported))
 
     def check_refused_jobs(self):
-        for options, keys, words in (("--boot", "boot: true", "boot triggers"), ("--file /srv", "file: /srv", "file triggers"),
+        for options, keys, words in (("--boot", "boot: true, node: nas", "boot triggers"), ("--file /srv", "file: /srv, node: nas", "file triggers"),
                                      ("--member dead", "member: dead", "member triggers"),
                                      ("--every 1h --every-from end", "every: {period: 1h, from: end}", "--every-from end"),
                                      ("--every 1h --spread all", "every: 1h, spread: all", "--spread all"),
