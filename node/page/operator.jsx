@@ -1,5 +1,5 @@
 // operator.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/history/web_signing.h).
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useQuery } from "./live.js";
 import { Sentence } from "./components.jsx";
@@ -20,18 +20,18 @@ let forwarded = {}; // the state that the next useSigning starts with
 // Returns the signing state and sign(action, body, successMessage, next). If given, next(result) is called on success and
 // returns the link of the view that shows the message instead. Only one request runs at a time.
 export function useSigning() {
-    const [state, setState] = useState(forwarded), isMounted = useRef(true);
+    const [state, setState] = useState(forwarded);
     useLayoutEffect(() => {
         forwarded = {};
-        return () => (isMounted.current = false);
     }, []);
     async function sign(action, body, message, next) {
         if (state.isBusy) return;
         setState({ isBusy: true });
+        const view = location.hash; // a user who moves on meanwhile is not pulled back
         try {
             const { done, said } = await ask(`/person/${action}`, {}, { body });
             const link = next?.(done), outcome = { done: `${message}\n${withoutFileName(said)}`.trim() };
-            if (!link || !isMounted.current) return setState(outcome);
+            if (!link || location.hash !== view) return setState(outcome);
             forwarded = outcome;
             go(link);
         } catch (error) {
