@@ -37,6 +37,7 @@ jobs:
     input: {SIZE: keys/calendar.size}
     shell: "true"
   shards: {after: {job: keys/join}, spread: shards 3, workers: yes, shell: "true"}
+  both: {after: [keys/calendar, keys/delay], shell: "true"}
   boot: {boot: {delay: 5s}, node: old, shell: "true"}
   member: {member: {on: [join, dead], where: {site: shed}, node: pi}, shell: "true"}
   alert: {alert: {on: jobs, jobs: lab/*, after: 20m}, shell: "true"}
