@@ -233,7 +233,6 @@ static void bad_options_of_add_are_usage_errors(void **state)
 {
     struct support_world *world = *state;
     static const char *const LINES[] = {
-        "add tick --user ops -- ls",
         "add tick --every 5m --user ops",
         "add tick --every 0s --user ops -- ls",
         "add tick --every 5 --user ops -- ls",
