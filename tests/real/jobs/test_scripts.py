@@ -55,7 +55,8 @@ class Scripts(fleet_case.FleetCase):
     @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
     def test_the_file_is_private_and_lasts_as_long_as_its_run(self):
         node, folder = self.node, pathlib.Path(self.node.directory, "scripts")
-        node.run("add", "job", "--user", USER, "--script", self.write("x", "#!/bin/sh -e\necho $0; exec sleep $1\n"), "--", "0")
+        node.run("add", "job", "--user", USER, "--on-lost", "report",  # a rerun would have a file of its own
+                 "--script", self.write("x", "#!/bin/sh -e\necho $0; exec sleep $1\n"), "--", "0")
         for mode in (0o700, 0o777):  # the user cannot reach the file; anybody could replace it
             os.chmod(self.fleet.folder, mode)
             self.assertEqual(self.output("job"), "/proc/self/fd/99\n")
