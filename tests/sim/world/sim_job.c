@@ -23,10 +23,10 @@ void sim_jobs_deinit(struct sim_jobs *jobs)
     free(jobs->signed_);
 }
 
-// A job named "patient..." needs no trigger, and its run requests are valid for days.
-static bool is_patient(const char *name)
+// A job named "on-request..." needs no trigger, and its run requests are valid for days.
+static bool is_on_request(const char *name)
 {
-    return strncmp(name, "patient", strlen("patient")) == 0;
+    return strncmp(name, "on-request", strlen("on-request")) == 0;
 }
 
 static uint64_t next_stamp(struct sim *sim)
@@ -207,8 +207,8 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
         .namespace_name = "main",
         .authority_number = 1,
         .triggers = &shape->trigger,
-        .trigger_count =
-            !job->batch.count && (job->every_ms || !(transient_is_job(job->name) || is_patient(job->name))),
+        .trigger_count = !job->batch.count &&
+                         (job->every_ms || !(transient_is_job(job->name) || is_on_request(job->name))),
         .zone = job->zone ? job->zone : "UTC",
         .argv = shape->argv,
         .argument_count = 1,
@@ -385,10 +385,11 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
-    request.not_after_ms = request.not_before_ms + (find_or_add(sim, job)->job.batch.count || is_patient(job)
-                                                        ? LIMIT_RUN_REQUEST_MS_MAX / 2
-                                                    : transient_is_job(job) ? 130 * 60 * 1000
-                                                                            : REQUEST_TTL_MS);
+    request.not_after_ms =
+        request.not_before_ms + (find_or_add(sim, job)->job.batch.count || is_on_request(job)
+                                     ? LIMIT_RUN_REQUEST_MS_MAX / 2
+                                 : transient_is_job(job) ? 130 * 60 * 1000
+                                                         : REQUEST_TTL_MS);
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");

@@ -72,11 +72,11 @@ static void return_after_days(int64_t behind_ms)
     struct sim *sim = scenario_begin(4, 2, START);
     sim_node_power_cut(sim->nodes[1]);
     sim_run(sim, MINUTES(1));
-    transient_name("patient", 0, sim_wall_ms(sim) + (int64_t)HOURS(120), name);
+    transient_name("on-request", 0, sim_wall_ms(sim) + (int64_t)HOURS(120), name);
     start(sim, (struct sim_job){.name = name, .spread = DEFINITION_SPREAD_ALL});
-    start(sim, (struct sim_job){.name = "patient-all", .spread = DEFINITION_SPREAD_ALL});
-    start(sim, (struct sim_job){.name = "patient-pinned", .node = "n2"});
-    start(sim, (struct sim_job){.name = "patient-done"});
+    start(sim, (struct sim_job){.name = "on-request-all", .spread = DEFINITION_SPREAD_ALL});
+    start(sim, (struct sim_job){.name = "on-request-pinned", .node = "n2"});
+    start(sim, (struct sim_job){.name = "on-request-done"});
     sim_run(sim, MINUTES(1));
     sim_node_power_cut(sim->nodes[0]);
     sim_run(sim, HOURS(72));
@@ -91,9 +91,9 @@ static void return_after_days(int64_t behind_ms)
     sim_node_power_cut(sim->nodes[0]);
     sim_run(sim, MINUTES(3));
     assert_int_equal(scenario_starts(sim, name), 2);
-    assert_int_equal(scenario_starts(sim, "patient-all"), 2);
-    assert_int_equal(scenario_starts(sim, "patient-pinned"), 1);
-    assert_int_equal(scenario_starts(sim, "patient-done"), 1);
+    assert_int_equal(scenario_starts(sim, "on-request-all"), 2);
+    assert_int_equal(scenario_starts(sim, "on-request-pinned"), 1);
+    assert_int_equal(scenario_starts(sim, "on-request-done"), 1);
     sim_node_switch_on(sim->nodes[0]);
     scenario_end(sim);
 }
@@ -110,12 +110,12 @@ static void a_request_whose_outcome_was_deleted_does_not_run_again(void **state)
     (void)state;
     static const char MANUAL[] = "SELECT COUNT(*) FROM item WHERE cause IS NOT NULL";
     struct sim *sim = scenario_begin(5, 1, START);
-    start(sim, (struct sim_job){.name = "patient", .every_ms = MINUTES(5), .keep_runs = 4});
+    start(sim, (struct sim_job){.name = "on-request", .every_ms = MINUTES(5), .keep_runs = 4});
     assert_true(count(sim->nodes[0], MANUAL) > 0);
     sim_run(sim, MINUTES(131));
     struct database *database = &sim->nodes[0]->disk.database; // the simulated disk does not prune by itself
     struct prune_task task;
-    assert_int_equal(prune_plan(database, "main/patient", 0, 4, &task), 0);
+    assert_int_equal(prune_plan(database, "main/on-request", 0, 4, &task), 0);
     while (!prune_is_done(&task))
         assert_int_equal(prune_step(database, &task), 0);
     assert_int_equal(count(sim->nodes[0], MANUAL), 0);
