@@ -20,10 +20,12 @@ class BatchFailover(three_nodes.ThreeNodeCase):
             return [(int(task), node, run) for task, node, run in map(str.split, file)]
 
     def kill_at(self, gate, victim):
-        """Kills the node once it runs a task that waits at this gate, and opens the gate."""
+        """Kills the node once it runs a task that waits at this gate. Opens the gate when the death is known, so that the
+        node's tasks are repeated before the next kill: a task that two deaths hit is `lost`."""
         fleet.wait_until(lambda: [task for task, node, _ in self.seen("starts") if node == victim.name and task // 300 == gate],
                          120, f"{victim} runs a task after number {300 * gate}")
         victim.kill()
+        fleet.wait_each(self.others(victim), lambda node: node.status()["members"]["dead"] >= 1, 60, f"{victim} is declared dead")
         os.mkdir(self.fleet.path(f"gate{gate}"))
 
     def test_every_task_is_accounted_for(self):
@@ -37,7 +39,6 @@ class BatchFailover(three_nodes.ThreeNodeCase):
         (owner,) = {self.fleet.node(self.nodes[0].ask("owner", job)["owner"]) for job in chunks}
         executor, survivor = self.others(owner)
         self.kill_at(1, executor)
-        fleet.wait_until(lambda: three_nodes.alive_count(owner) == 2, 60, "the executor is missed")
         executor.start(*self.agent_options)
         self.kill_at(2, owner)
 
