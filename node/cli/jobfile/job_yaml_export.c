@@ -70,7 +70,7 @@ bool job_yaml_can_print(const struct definition *definition)
            definition_decode(buffer_view(&body), &arena, &again) == 0;
 }
 
-// A webhook is no key (validate/job_webhook.h), but whoever reads or signs the job must see it.
+// Job files cannot set a webhook (validate/job_webhook.h), but an operator who signs the job must see it.
 static void print_webhook(const struct definition_webhook *webhook, struct buffer *out)
 {
     if (!webhook->gateways)

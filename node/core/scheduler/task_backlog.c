@@ -367,7 +367,7 @@ static const struct candidate *find_for_queue(const struct choice *choice)
     const struct queue *queue = &choice->schedule->jobs->queue;
     const struct hash *lanes[QUEUE_PASS_COUNT_MAX];
     size_t count = 0;
-    // Time slices would start the whole backlog here, and leave nothing for the other nodes.
+    // Round robin starts every queued task, so this node would claim them all and leave the others idle.
     if (queue->choice.discipline->rotates && (int64_t)queue->frozen_count >= queue->capacity.of[QUEUE_SLOTS])
         return NULL;
     for (size_t i = 0; i < choice->task_count && count < COUNT_OF(lanes); i++) {
