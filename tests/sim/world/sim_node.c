@@ -438,7 +438,7 @@ void sim_node_shut_down(struct sim_node *node)
         sim_node_step(node, &stopping);
     sim_disk_flush(&node->disk);
     sim_node_end_network(node);
-    sim_runner_terminate_runs(&node->runner);
+    sim_processes_terminate_runs(&node->runner);
     sim_runner_kill(&node->runner);
     node->is_on = false;
 }

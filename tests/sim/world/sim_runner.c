@@ -147,7 +147,7 @@ static void fork_network(struct sim *sim, void *context, uint64_t number)
     }
     sim_node_start_network(runner->node);
     send_hello(runner);
-    sim_runner_report_runs(runner);
+    sim_processes_report_runs(runner);
     send_heartbeat(runner);
 }
 
@@ -161,7 +161,7 @@ void sim_runner_start(struct sim_runner *runner)
     runner->forks++;
     runner->needs_resume = runner->is_stopping = false;
     runner->back_off_ms = BACK_OFF_MIN_MS;
-    sim_runner_lose_runs(runner); // journal entries without a process
+    sim_processes_lose_runs(runner); // journal entries without a process
     sim_after(sim, sim_between(sim, FORK_MIN_MS, FORK_MAX_MS), fork_network, runner, runner->forks);
     sim_after(sim, HEARTBEAT_MS, beat, runner, runner->number);
 }
@@ -186,7 +186,7 @@ void sim_runner_stop(struct sim_runner *runner)
         struct sim_run *run = runner->runs[i];
         if (run->state != SIM_RUN_LIVE)
             continue;
-        sim_runner_signal(runner, &run->id, FRAME_TERM);
+        sim_processes_signal(runner, &run->id, FRAME_TERM);
         run->end_status = LEDGER_LOST;
         run->end_reason = REASON_CONST(AGENT_STOPPED);
     }
@@ -200,7 +200,7 @@ void sim_runner_kill(struct sim_runner *runner)
 void sim_runner_power_cut(struct sim_runner *runner)
 {
     stop_running(runner);
-    sim_runner_forget_unsynced(runner);
+    sim_processes_forget_unsynced(runner);
 }
 
 void sim_runner_network_died(struct sim_runner *runner)
@@ -214,7 +214,7 @@ void sim_runner_network_died(struct sim_runner *runner)
     runner->parked_count = 0;
     for (size_t i = 0; i < runner->run_count; i++)
         runner->runs[i]->is_silent = true;
-    sim_runner_unfreeze_all(runner);
+    sim_processes_unfreeze_all(runner);
     sim_after(sim, runner->back_off_ms + sim_between(sim, FORK_MIN_MS, FORK_MAX_MS), fork_network, runner,
               runner->forks);
     runner->back_off_ms = MIN_OF(2 * runner->back_off_ms, (uint64_t)BACK_OFF_MAX_MS);
@@ -425,7 +425,7 @@ static void authorize(struct sim_runner *runner, const struct frame *frame,
     else if (needs_votes(runner, start, definition))
         sim_votes_start(runner, &known, definition, &occurrence);
     else
-        sim_runner_spawn(runner, &known, definition, &occurrence);
+        sim_processes_spawn(runner, &known, definition, &occurrence);
 }
 
 // Refuses a parked START. The run id is unknown without the definition.
@@ -547,15 +547,15 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         ballot_box_add_votes(&runner->ballots, &runner->authority, frame->data);
         return;
     case FRAME_SIGNAL:
-        sim_runner_signal(runner, &frame->run, frame->action);
+        sim_processes_signal(runner, &frame->run, frame->action);
         return;
     case FRAME_ENDED_ACK:
         ended = frame_acknowledged(frame, &count);
         for (size_t i = 0; i < count; i++)
-            sim_runner_acknowledged(runner, &ended[i]);
+            sim_processes_acknowledged(runner, &ended[i]);
         return;
     case FRAME_SAVED:
-        sim_runner_kept(runner, &frame->run, frame->consumed[0]);
+        sim_processes_kept(runner, &frame->run, frame->consumed[0]);
         return;
     case FRAME_ZONE_REQUEST:
         want_zone(runner, frame->zone);
@@ -639,5 +639,5 @@ void sim_runner_thaw(struct sim_runner *runner, uint64_t gap_ms)
         free(transit);
         transit = next;
     }
-    sim_runner_reap(runner);
+    sim_processes_reap(runner);
 }

@@ -154,19 +154,19 @@ void sim_runner_set_zones(struct sim_runner *runner, const char *zone_file);
 
 size_t sim_runner_live_count(const struct sim_runner *runner);
 
-// Internal functions in sim_runner_jobs.c, used by sim_runner.c.
-void sim_runner_spawn(struct sim_runner *runner, const struct frame *start,
+// Internal functions in sim_processes.c, used by sim_runner.c.
+void sim_processes_spawn(struct sim_runner *runner, const struct frame *start,
                       const struct definition *definition, const struct ledger_occurrence *occurrence);
-void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action);
-void sim_runner_unfreeze_all(struct sim_runner *runner);
-void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id);
-void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes);
-void sim_runner_report_runs(struct sim_runner *runner); // reports all runs to a new network process
-void sim_runner_reap(struct sim_runner *runner);        // reaps runs that have exited
-void sim_runner_lose_runs(struct sim_runner *runner);   // marks all live runs as lost
+void sim_processes_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action);
+void sim_processes_unfreeze_all(struct sim_runner *runner);
+void sim_processes_acknowledged(struct sim_runner *runner, const struct run_id *id);
+void sim_processes_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes);
+void sim_processes_report_runs(struct sim_runner *runner); // reports all runs to a new network process
+void sim_processes_reap(struct sim_runner *runner);        // reaps runs that have exited
+void sim_processes_lose_runs(struct sim_runner *runner);   // marks all live runs as lost
 // Ends all live runs as lost because the agent is stopping, and syncs the journal.
-void sim_runner_terminate_runs(struct sim_runner *runner);
-void sim_runner_forget_unsynced(struct sim_runner *runner);
+void sim_processes_terminate_runs(struct sim_runner *runner);
+void sim_processes_forget_unsynced(struct sim_runner *runner);
 void sim_runner_send(struct sim_runner *runner, const struct frame *frame);
 // Returns the number of the last attempt of this occurrence, or 0 if there was none.
 uint16_t sim_runner_last_attempt(const struct sim_runner *runner, const struct hash *occurrence,

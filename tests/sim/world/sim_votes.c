@@ -72,7 +72,7 @@ void sim_votes_start(struct sim_runner *runner, const struct frame *frame,
         .kind = FRAME_DENIED, .run = frame->run, .start = frame->start, .rule = FRAME_RULE_PENDING};
     struct hash receipt;
     if (ballot_box_consume(&runner->ballots, &ballot, boottime_ns, &receipt)) {
-        sim_runner_spawn(runner, frame, definition, occurrence);
+        sim_processes_spawn(runner, frame, definition, occurrence);
         runner->runs[runner->run_count - 1]->receipt = receipt;
         struct sim_start *start = &sim->check->starts[sim->check->start_count - 1];
         start->fence = ballot_fence(&ballot.value);

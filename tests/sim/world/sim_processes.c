@@ -1,4 +1,4 @@
-// sim_runner_jobs.c - the runs of a simulated runner: their output, exit and journal entries.
+// sim_processes.c - the runs of a simulated runner: their output, exit and journal entries.
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_group.h"
@@ -215,7 +215,7 @@ static void report_ended(struct sim *sim, void *context, uint64_t number)
     struct sim_run *run = context;
     struct sim_runner *runner = &sim->nodes[number >> 32]->runner;
     if (run->state != SIM_RUN_ENDED || (uint32_t)runner->forks != (uint32_t)number || !runner->node->core)
-        return; // sim_runner_report_runs informs a new process
+        return; // sim_processes_report_runs informs a new process
     if (!runner->node->is_stopped && !runner->node->is_asleep)
         sim_runner_send(runner, &run->ended);
     sim_after(sim, ENDED_AGAIN_MS, report_ended, context, number);
@@ -273,10 +273,10 @@ static void on_exited(struct sim *sim, void *context, uint64_t number)
         return;
     }
     run->state = SIM_RUN_OVER;
-    sim_runner_reap(runner);
+    sim_processes_reap(runner);
 }
 
-void sim_runner_reap(struct sim_runner *runner)
+void sim_processes_reap(struct sim_runner *runner)
 {
     if (!runner->is_running || runner->node->is_stopped || runner->node->is_asleep)
         return;
@@ -335,13 +335,13 @@ static void unfreeze(struct sim_runner *runner, struct sim_run *run)
     run->frozen_since_ms = 0;
 }
 
-void sim_runner_unfreeze_all(struct sim_runner *runner)
+void sim_processes_unfreeze_all(struct sim_runner *runner)
 {
     for (size_t i = runner->open; i < runner->run_count; i++)
         unfreeze(runner, runner->runs[i]);
 }
 
-void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action)
+void sim_processes_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action)
 {
     struct sim_run *run = find(runner, id);
     if (!run || run->state != SIM_RUN_LIVE)
@@ -392,7 +392,7 @@ static bool may_skip_sync(const struct sim_runner *runner, const struct frame_st
     return false;
 }
 
-void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
+void sim_processes_spawn(struct sim_runner *runner, const struct frame *frame,
                       const struct definition *definition, const struct ledger_occurrence *occurrence)
 {
     struct sim *sim = runner->node->sim;
@@ -430,7 +430,7 @@ void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
     plan_output(runner, run, for_ms);
 }
 
-void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id)
+void sim_processes_acknowledged(struct sim_runner *runner, const struct run_id *id)
 {
     struct sim_run *run = find(runner, id);
     if (!run || run->state != SIM_RUN_ENDED)
@@ -443,14 +443,14 @@ void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id)
         runner->open++;
 }
 
-void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes)
+void sim_processes_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes)
 {
     struct sim_run *run = find(runner, id);
     if (run)
         run->kept_bytes = MAX_OF(run->kept_bytes, MIN_OF(bytes, run->written_bytes));
 }
 
-void sim_runner_report_runs(struct sim_runner *runner)
+void sim_processes_report_runs(struct sim_runner *runner)
 {
     struct sim_node *node = runner->node;
     for (size_t i = runner->open; i < runner->run_count; i++) {
@@ -463,7 +463,7 @@ void sim_runner_report_runs(struct sim_runner *runner)
 }
 
 // Marks unfinished runs as lost. Jobs die with their runner, and the next runner finds them in the journal.
-void sim_runner_lose_runs(struct sim_runner *runner)
+void sim_processes_lose_runs(struct sim_runner *runner)
 {
     if (runner->is_dirty) { // the previous runner was killed before it could sync
         runner->is_dirty = false;
@@ -485,7 +485,7 @@ void sim_runner_lose_runs(struct sim_runner *runner)
     }
 }
 
-void sim_runner_terminate_runs(struct sim_runner *runner)
+void sim_processes_terminate_runs(struct sim_runner *runner)
 {
     for (size_t i = runner->open; runner->is_running && i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
@@ -527,7 +527,7 @@ void sim_runner_erase(struct sim_runner *runner)
 }
 
 // Simulates a power cut: drops the journal entries after a random time since the last sync.
-void sim_runner_forget_unsynced(struct sim_runner *runner)
+void sim_processes_forget_unsynced(struct sim_runner *runner)
 {
     struct sim *sim = runner->node->sim;
     if (!runner->is_dirty)
