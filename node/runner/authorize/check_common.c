@@ -18,6 +18,12 @@ int check_need(struct check *check, const struct hash *record)
     return CHECK_NEED;
 }
 
+bool check_is_stale(const struct frame_start *start, uint64_t boottime_ns)
+{
+    const uint64_t sent_ns = start->sent_boottime_ns;
+    return sent_ns > boottime_ns || boottime_ns - sent_ns > CHECK_FRESH_MS * UINT64_C(1000000);
+}
+
 bool check_is_manual(const struct check *check)
 {
     return check->start->trigger == FRAME_TRIGGER_MANUAL;

@@ -105,10 +105,9 @@ void check_deinit(struct check *check)
 static int rule_fresh(struct check *check)
 {
     const struct check_context *context = check->context;
-    uint64_t sent_ns = check->start->sent_boottime_ns;
     if (context->refusal)
         return check_deny_for(check, context->refusal);
-    if (sent_ns > context->boottime_ns || context->boottime_ns - sent_ns > CHECK_FRESH_MS * UINT64_C(1000000))
+    if (check_is_stale(check->start, context->boottime_ns))
         return check_deny(check, REASON_START_STALE);
     return 0;
 }

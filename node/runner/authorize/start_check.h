@@ -123,6 +123,12 @@ int check_eligibility(struct check *check, const struct check_context *context,
 // Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
 bool check_is_placed_elsewhere(const struct check *check, int outcome);
 void check_deinit(struct check *check);
+bool check_is_stale(const struct frame_start *start, uint64_t boottime_ns); // see CHECK_FRESH_MS
+// Counts an authorized start towards the rate limits of its trigger. Call once the start is in the journal.
+void check_charge(const struct check *check, struct rate_limit *limit);
+// Returns true if the command may start before its journal entry is durable. That is safe for a frequent job
+// that is never caught up on, once the machine has survived one of its starts.
+bool check_may_skip_sync(const struct check *check);
 
 // check_deny_for and check_deny reject the start: both record the reason and return CHECK_DENIED. check_deny
 // takes the arguments of reason_make.

@@ -13,29 +13,8 @@
 #include "proto/reason/reason.h"
 
 enum {
-    // Neither a reboot nor a failover is this fast, so the next due time supersedes a forgotten start.
-    FREQUENT_PERIOD_MS = 2000,
     HOLD_MAX_MS = 60000, // a start is given up if the disk has not confirmed it after this long
 };
-
-// Returns true if the command may start before its journal entry is durable. That is safe for a frequent job
-// that is never caught up on, once the machine has survived one of its starts.
-static bool may_skip_wait(const struct runner *runner, const struct check *check)
-{
-    const struct definition *definition = &check->definition;
-    if (!hash_is_zero(&check->start->cause_record) || check->start->attempt > 1 ||
-        definition->guarantee == DEFINITION_AT_MOST_ONCE ||
-        definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
-        definition->busy == DEFINITION_BUSY_ALLOW || check->start->trigger >= definition->trigger_count)
-        return false;
-    const struct definition_trigger *trigger = &definition->triggers[check->start->trigger];
-    if (trigger->kind != DEFINITION_EVERY || trigger->period_ms > FREQUENT_PERIOD_MS)
-        return false;
-    struct ledger_occurrence previous = check->occurrence;
-    previous.due_ms -= (int64_t)trigger->period_ms;
-    const struct replay_guard_key key = replay_guard_key_of(&previous);
-    return replay_guard_is_own(&runner->journal.guard, &key);
-}
 
 static void submit(struct runner *runner, struct processes_run *run, uint64_t now_ms)
 {
@@ -48,7 +27,7 @@ static void submit(struct runner *runner, struct processes_run *run, uint64_t no
 void durable_start_add(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct durable_starts *starts = &runner->durable;
-    if (may_skip_wait(runner, check)) {
+    if (check_may_skip_sync(check)) {
         submit(runner, run, run->reported_ms);
         return;
     }

@@ -6,7 +6,6 @@
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"
-#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 static void send_answer(struct runner *runner, const struct verified_answer *answer)
@@ -16,23 +15,14 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
-// Refuses a START that cannot wait any longer for its record. Every START must get an answer, because the
-// network process draws no conclusion from silence.
-static void deny_parked(struct runner *runner, const struct frame_start *start)
-{
-    start_deny(runner, &(struct check){.start = start}, 0, REASON_CONST(START_STALE));
-}
-
 // Postpones a START frame that needs a signed record which the runner lacks, and asks the network process for
 // that record. If too many STARTs are waiting, refuses the oldest; the network process will resend it.
 static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
 {
     const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
-    if (runner->parked_count == RUNNER_PARKED_COUNT_MAX) {
-        deny_parked(runner, &runner->parked[0].start);
-        SORTED_REMOVE(runner->parked, runner->parked_count, 0);
-    }
-    runner->parked[runner->parked_count++] = (struct runner_parked){*start, *needed};
+    struct frame_start evicted;
+    if (parked_add(&runner->parked, start, needed, &evicted))
+        start_deny(runner, &(struct check){.start = &evicted}, 0, REASON_CONST(START_STALE));
     child_send(&runner->child, &frame);
 }
 
@@ -74,23 +64,13 @@ static void try_start(struct runner *runner, const struct frame_start *start)
 
 // Retries the postponed START frames that were waiting for one of the signed records in `answers`, and
 // refuses postponed frames that have become stale.
-static void try_parked(struct runner *runner, const struct verified_answer *answers, size_t count)
+static void try_parked(struct runner *runner)
 {
-    struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
-    size_t parked_count = runner->parked_count;
-    memcpy(parked, runner->parked, parked_count * sizeof parked[0]);
-    runner->parked_count = 0;
-    for (size_t i = 0; i < parked_count; i++) {
-        bool has_arrived = false;
-        for (size_t k = 0; k < count; k++)
-            has_arrived |= hash_equal(&answers[k].record, &parked[i].needed);
-        if (has_arrived)
-            try_start(runner, &parked[i].start);
-        else if (clock_boottime_ns() - parked[i].start.sent_boottime_ns < CHECK_FRESH_MS * UINT64_C(1000000))
-            runner->parked[runner->parked_count++] = parked[i];
-        else
-            deny_parked(runner, &parked[i].start);
-    }
+    struct frame_start starts[PARKED_COUNT_MAX];
+    const size_t count =
+        parked_release(&runner->parked, runner->answers, runner->answer_count, clock_boottime_ns(), starts);
+    for (size_t i = 0; i < count; i++)
+        try_start(runner, &starts[i]);
 }
 
 // Syncs the received records to disk, acknowledges each one, and retries the STARTs that were waiting for
@@ -115,8 +95,8 @@ static void flush_records(struct runner *runner)
             streams_register(&runner->streams, &runner->verified, &runner->answers[i].record))
             runner->beat_at_ms = 0;
     }
-    if (runner->parked_count)
-        try_parked(runner, runner->answers, runner->answer_count);
+    if (runner->parked.count)
+        try_parked(runner);
     runner->answer_count = 0;
 }
 

@@ -85,7 +85,7 @@ void runner_journal_failed(struct runner *runner, int error)
 
 void runner_greet(struct runner *runner)
 {
-    runner->parked_count = 0; // the new process knows nothing of its predecessor's requests
+    runner->parked.count = 0; // the new process knows nothing of its predecessor's requests
     send_hello(runner);
     for (size_t i = 0; i < runner->processes.count; i++)
         send_run(runner, runner->processes.items[i]);

@@ -7,6 +7,7 @@
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
 #include "node/os/sleep_gap.h"
+#include "node/runner/authorize/parked_starts.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/conditions/condition_commands.h"
 #include "node/runner/conditions/sensor_cache.h"
@@ -36,14 +37,7 @@ enum {
     // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
     RUNNER_SWEEP_MS = 20,
     RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about killing leftover processes
-    RUNNER_PARKED_COUNT_MAX = 64,
-    RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
-};
-
-// A START frame that is postponed until the network process sends a signed record that it needs.
-struct runner_parked {
-    struct frame_start start;
-    struct hash needed;
+    RUNNER_FRAME_BATCH = 256,    // frames handled per loop iteration
 };
 
 struct durable_held {          // a run whose command waits for the journal
@@ -93,8 +87,7 @@ struct runner {
     // Owned; acknowledgements of received records, sent once the records are on disk
     struct verified_answer *answers;
     size_t answer_count, answer_capacity;
-    struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
-    size_t parked_count;
+    struct parked_starts parked;
 
     uint64_t beat_at_ms;
     uint64_t active_ms;     // time of the last signal, watcher report or frame other than a heartbeat

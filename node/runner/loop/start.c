@@ -238,37 +238,15 @@ void start_collect(struct runner *runner)
     }
 }
 
-static void record_interval(struct runner *runner, const struct check *check)
-{
-    const struct frame_start *start = check->start;
-    if (check_is_manual(check))
-        return;
-    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
-    struct rate_limit_interval started = {.job = check->job_hash,
-                                          .trigger = start->trigger,
-                                          .last = check->key,
-                                          .started_ns = check->context->boottime_ns};
-    if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !check->costs_period))
-        return;
-    const struct rate_limit_interval *last =
-        rate_limit_find_interval(&runner->rate_limit, &started.job, started.trigger);
-    started.paid_ns = last ? last->paid_ns : 0;
-    if (check->costs_period)
-        started.paid_ns = check_period_ns(trigger) / check_task_count(check) + check_paid_ns(check, trigger);
-    rate_limit_record_interval(&runner->rate_limit, &started);
-}
-
 void start_run(struct runner *runner, const struct check *check)
 {
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
     struct journal_leftover entry = {.frame = run.frame};
     memcpy(entry.boot, runner->boot, sizeof entry.boot);
-    if (check->upstream)
-        rate_limit_add_after(&runner->rate_limit, &check->after);
     int r = journal_start(&runner->journal, &entry, &check->key);
     durable_start_sync_soon(runner);
     if (r == 0)
-        record_interval(runner, check);
+        check_charge(check, &runner->rate_limit);
     if (r == JOURNAL_FULL) {
         start_deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
     } else if (r != 0) {
