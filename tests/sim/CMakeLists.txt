@@ -7,6 +7,10 @@ list(FILTER sim_sources EXCLUDE REGEX
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
+set(files append_log_open append_log_append append_log_append_buffered append_log_sync append_log_replace
+          checksummed_file_write checksummed_file_read) # the runner's files are in memory (world/sim_files.h)
+list(TRANSFORM files PREPEND "LINKER:--wrap=")
+target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
 foreach(source ${scenarios})
     test_name(name "${source}" scenario ${scenarios})
     add_executable(scenario_${name} "${CMAKE_SOURCE_DIR}/tests/${source}")

@@ -2,8 +2,8 @@
 //
 // Waiting changes go into a batch, unless one has not started yet. Every batch is offered once a second until
 // the network process settles it. A batch belongs to the round of its newest change. All of this is durable.
-#include "crdt/job_table.h"
 #include "tests/sim/crossings/crossing_world.h"
+#include "tests/sim/world/sim_host.h"
 
 enum { OFFER_MS = 1000 };
 
@@ -34,23 +34,16 @@ static void add_batch(struct crossing_world *world, size_t node)
 
 static void offer_batches(struct crossing_world *world, struct sim_node *node)
 {
-    const struct table_job *row = table_find_job(&node->runner.table, "main", "a");
     bool has_unstarted = false;
-    if (!node->core || !row || !row->active)
+    if (!node->core || !sim_runner_find_definition(&node->runner, "a"))
         return;
     for (size_t i = 0; i < world->batch_count; i++) {
         const struct crossing_batch *batch = &world->batches[i];
         if (batch->node != node->index || !batch->rounds)
             continue;
-        const struct frame frame = {.kind = FRAME_FILE_CHANGED,
-                                    .file_change = "a.csv",
-                                    .batch = progress_of(&node->runner, batch),
-                                    .start = {.definition = row->active->id.hash,
-                                              .cause = FRAME_FILE,
-                                              .cause_record = batch->token,
-                                              .attempt = 1}};
-        has_unstarted |= frame.batch == FRAME_BATCH_WAITING;
-        sim_runner_send(&node->runner, &frame);
+        const enum frame_batch progress = progress_of(&node->runner, batch);
+        has_unstarted |= progress == FRAME_BATCH_WAITING;
+        sim_host_offer_files(&node->runner, "a", &batch->token, progress);
     }
     if (world->changed_rounds[node->index] && !has_unstarted)
         add_batch(world, node->index);

@@ -376,9 +376,10 @@ static bool is_edited(const struct sim_node *node, const struct frame *denied,
 {
     const struct hash *definition = &denied->start.definition;
     const char *name = version ? strchr(version->job, '/') + 1 : "";
+    const struct hash *known = sim_runner_find_definition(&node->runner, name);
     return version && node->core &&
-           (!is_active(jobs_row(&node->core->jobs, version->job), definition) ||
-            !is_active(table_find_job(&node->runner.table, "main", name), definition));
+           (!is_active(jobs_row(&node->core->jobs, version->job), definition) || !known ||
+            !hash_equal(known, definition));
 }
 
 // Returns whether the start was requested within its window, but reached the runner after the window closed.

@@ -78,7 +78,7 @@ bool voting_is_calm(const struct voting_world *world, int64_t for_ms)
 // Marks the new lists as known to all nodes. If the authority log has forked, moves the winner to the end.
 static void settle_lists(struct voting_world *world)
 {
-    const struct hash id = voter_list_current(&world->sim->nodes[0]->runner.authority).id;
+    const struct hash id = voter_list_current(sim_runner_authority(&world->sim->nodes[0]->runner)).id;
     struct voting_list *last = &world->lists[world->list_count - 1];
     for (struct voting_list *list = last; !list->settled_ms; list -= list > world->lists) {
         list->settled_ms = sim_wall_ms(world->sim);

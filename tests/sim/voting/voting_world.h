@@ -4,6 +4,7 @@
 #ifndef TESTS_SIM_VOTING_VOTING_WORLD_H
 #define TESTS_SIM_VOTING_VOTING_WORLD_H
 
+#include "proto/record/ballot.h"
 #include "tests/sim/voting/voting_run.h"
 #include "tests/sim/world/scenario.h"
 

@@ -3,6 +3,8 @@
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_group.h"
 #include "tests/sim/invariants/sim_queue.h"
+#include "tests/sim/world/sim_authorize.h"
+#include "tests/sim/world/sim_files.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/sim_runner.h"
 
@@ -10,11 +12,9 @@
 #include <string.h>
 
 enum {
-    EARLY_MS = 60000,      // only a wrong clock starts a run this long before its due time
     ENDED_AGAIN_MS = 5000, // ENDED is resent at this interval until acknowledged
     REPORT_MS = 50,        // STARTED is sent for runs that last this long
     SYNC_MS = 700,         // maximum delay from a journal write to its sync
-    FREQUENT_MS = 2000,    // longest period of a job whose starts need not wait for the journal
     TERM_MS = 5,           // time for a job to exit after SIGTERM
     CHUNK_COUNT = 4,       // minimum number of output chunks
     CHUNK_BYTES = 32768,   // maximum size of an output chunk
@@ -64,22 +64,6 @@ static struct sim_run *find(const struct sim_runner *runner, const struct run_id
     return NULL;
 }
 
-static bool was_early(const struct sim_run *run, int64_t offset_ms)
-{
-    return run->started_wall_ms + offset_ms + EARLY_MS < run->start.due_ms;
-}
-
-uint16_t sim_runner_last_attempt(const struct sim_runner *runner, const struct hash *occurrence,
-                                 int64_t offset_ms)
-{
-    uint16_t last = 0;
-    for (size_t i = runner->run_count; i-- > 0;)
-        if (hash_equal(&runner->runs[i]->occurrence, occurrence) && !runner->runs[i]->is_undone &&
-            !was_early(runner->runs[i], offset_ms))
-            last = MAX_OF(last, runner->runs[i]->start.attempt);
-    return last;
-}
-
 size_t sim_runner_live_count(const struct sim_runner *runner)
 {
     size_t count = 0;
@@ -88,16 +72,24 @@ size_t sim_runner_live_count(const struct sim_runner *runner)
     return count;
 }
 
+void sim_processes_synced(struct sim_runner *runner)
+{
+    runner->is_dirty = false;
+    runner->synced_ms = runner->node->sim->now_ms;
+}
+
 static void synced(struct sim *sim, void *context, uint64_t number)
 {
     struct sim_runner *runner = context;
+    (void)sim;
     if (number != runner->number)
         return;
-    runner->is_dirty = false;
-    runner->synced_ms = sim->now_ms;
+    const int r = journal_sync(&runner->real->journal, sim_node_wall_ms(runner->node));
+    assert(r == 0);
+    sim_processes_synced(runner);
 }
 
-static void write_journal(struct sim_runner *runner, bool at_once)
+static void sync_journal(struct sim_runner *runner, bool at_once)
 {
     struct sim *sim = runner->node->sim;
     if (at_once)
@@ -221,6 +213,13 @@ static void report_ended(struct sim *sim, void *context, uint64_t number)
     sim_after(sim, ENDED_AGAIN_MS, report_ended, context, number);
 }
 
+static struct processes_run *get_process(const struct sim_runner *runner, const struct sim_run *run)
+{
+    struct processes_run *process = processes_find(&runner->real->processes, &run->id);
+    assert(process); // otherwise the journal has lost an unacknowledged run
+    return process;
+}
+
 // Writes the run's end to the journal and sends ENDED until the network process acknowledges it.
 static void end(struct sim_runner *runner, struct sim_run *run)
 {
@@ -248,7 +247,13 @@ static void end(struct sim_runner *runner, struct sim_run *run)
     else if (run->work.signal)
         reason_copy(run->ended.reason, sizeof run->ended.reason,
                     reason_make(REASON_SIGNAL, run->end_signal, "").packed);
-    write_journal(runner, false);
+    struct processes_run *process = get_process(runner, run);
+    if (process->state != PROCESSES_ENDED) // unlike processes_end(), this touches no real process
+        processes_not_started(&runner->real->processes, process, &(struct spawn_pool_result){0},
+                              run->ended.ended_ms);
+    const int r = journal_end(&runner->real->journal, &run->ended);
+    assert(r == 0);
+    sync_journal(runner, false);
     sim_check_ended(node->sim, node, run);
     bool output_first = sim_chance(node->sim, 500);
     if (run->is_silent && run->written_bytes && node->core)
@@ -370,37 +375,22 @@ static struct sim_run *add(struct sim_runner *runner)
     return runner->runs[runner->run_count++] = base_alloc(1, sizeof(struct sim_run));
 }
 
-// Returns true if the runner executes the command without waiting for its journal, as for a frequent job
-// whose previous due time it has started itself.
-static bool may_skip_sync(const struct sim_runner *runner, const struct frame_start *start,
-                          const struct definition *definition, const struct ledger_occurrence *occurrence)
+void sim_processes_spawn(struct sim_runner *runner, const struct check *check)
 {
-    if (!hash_is_zero(&start->cause_record) || start->attempt > 1 ||
-        definition->guarantee == DEFINITION_AT_MOST_ONCE ||
-        definition->on_lost == DEFINITION_ON_LOST_REPORT || definition->catch_up == DEFINITION_CATCH_UP_ALL ||
-        definition->busy == DEFINITION_BUSY_ALLOW)
-        return false;
-    const struct definition_trigger *trigger = &definition->triggers[start->trigger];
-    if (trigger->kind != DEFINITION_EVERY || trigger->period_ms > FREQUENT_MS)
-        return false;
-    struct ledger_occurrence previous = *occurrence;
-    previous.due_ms -= (int64_t)trigger->period_ms;
-    const struct hash id = occurrence_id_of(&previous).hash;
-    for (size_t i = runner->run_count; i-- > 0 && runner->runs[i]->runner_number == runner->number;)
-        if (hash_equal(&runner->runs[i]->occurrence, &id))
-            return true;
-    return false;
-}
-
-void sim_processes_spawn(struct sim_runner *runner, const struct frame *frame,
-                      const struct definition *definition, const struct ledger_occurrence *occurrence)
-{
+    const struct definition *definition = &check->definition;
+    const struct ledger_occurrence *occurrence = &check->occurrence;
+    const struct processes_run process = {.id = check->run,
+                                          .job = check->job_hash,
+                                          .authority.definer = check->entry->signer,
+                                          .output = -1,
+                                          .errors = -1};
+    processes_add(&runner->real->processes, &process);
     struct sim *sim = runner->node->sim;
     struct sim_run *run = add(runner);
     *run = (struct sim_run){
-        .id = frame->run,
+        .id = check->run,
         .occurrence = occurrence_id_of(occurrence).hash,
-        .start = frame->start,
+        .start = *check->start,
         .work = work_of(definition),
         .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT,
         .time_limit_ms = (uint64_t)definition_time_limit_ms(definition),
@@ -409,7 +399,7 @@ void sim_processes_spawn(struct sim_runner *runner, const struct frame *frame,
         .started_wall_ms = sim_node_wall_ms(runner->node),
         .started_ms = sim->now_ms,
         .forks = runner->forks,
-        .runner_number = runner->number,
+        .receipt = check->receipt,
         .boot = runner->node->boot,
         .job = job_hash_of(occurrence->job, occurrence->incarnation),
         .slots = MAX_OF(resources_amount(&definition->demand, RESOURCES_SLOTS), UINT64_C(1)),
@@ -418,7 +408,7 @@ void sim_processes_spawn(struct sim_runner *runner, const struct frame *frame,
         .is_silent = true};
     sim_queue_started(runner->node, run, definition);
     sim_group_started(runner->node, run, definition);
-    write_journal(runner, !may_skip_sync(runner, &frame->start, definition, occurrence));
+    sync_journal(runner, !check_may_skip_sync(check));
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);
     if (sim->witness)
@@ -436,8 +426,10 @@ void sim_processes_acknowledged(struct sim_runner *runner, const struct run_id *
     if (!run || run->state != SIM_RUN_ENDED)
         return;
     run->state = SIM_RUN_ACKNOWLEDGED;
+    processes_remove(&runner->real->processes, get_process(runner, run));
+    journal_acknowledge(&runner->real->journal, id);
     run->acknowledged_ms = runner->node->sim->now_ms;
-    write_journal(runner, false);
+    sync_journal(runner, false);
     sim_check_acknowledged(runner->node->sim, runner->node, run);
     while (runner->open < runner->run_count && runner->runs[runner->open]->state == SIM_RUN_ACKNOWLEDGED)
         runner->open++;
@@ -465,10 +457,6 @@ void sim_processes_report_runs(struct sim_runner *runner)
 // Marks unfinished runs as lost. Jobs die with their runner, and the next runner finds them in the journal.
 void sim_processes_lose_runs(struct sim_runner *runner)
 {
-    if (runner->is_dirty) { // the previous runner was killed before it could sync
-        runner->is_dirty = false;
-        write_journal(runner, false);
-    }
     for (size_t i = runner->open; i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
         run->has_no_pipe = true;
@@ -498,7 +486,7 @@ void sim_processes_terminate_runs(struct sim_runner *runner)
         end(runner, run);
         reason_copy(run->ended.reason, sizeof run->ended.reason, REASON_CONST(AGENT_STOPPED));
     }
-    write_journal(runner, true);
+    sync_journal(runner, true);
 }
 
 void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from)
@@ -508,6 +496,7 @@ void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from)
         *run = *from->runs[i];
         run->has_no_pipe = run->is_silent = true;
     }
+    sim_files_copy(runner->directory, from->directory);
     runner->open += from->open;
     runner->pid = from->pid;
     runner->synced_ms = runner->node->sim->now_ms;
@@ -522,8 +511,7 @@ void sim_runner_erase(struct sim_runner *runner)
     }
     runner->open = runner->run_count;
     runner->is_dirty = false;
-    table_deinit(&runner->table);
-    table_init(&runner->table);
+    sim_files_erase(runner->directory);
 }
 
 // Simulates a power cut: drops the journal entries after a random time since the last sync.
@@ -533,8 +521,8 @@ void sim_processes_forget_unsynced(struct sim_runner *runner)
     if (!runner->is_dirty)
         return;
     uint64_t kept_ms = sim_between(sim, runner->synced_ms, sim->now_ms);
-    runner->is_dirty = false;
-    runner->synced_ms = sim->now_ms;
+    sim_files_truncate(runner->directory, "journal", kept_ms);
+    sim_processes_synced(runner);
     for (size_t i = 0; i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
         if (run->acknowledged_ms > kept_ms) {

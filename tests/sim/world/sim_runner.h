@@ -1,20 +1,20 @@
-// sim_runner.h - a simulated runner, which follows the runner's protocol but starts no real processes.
+// sim_runner.h - the runner process of a simulated machine: its life cycle, and its link to the network
+// process.
 //
-// It outlives the network process. It has its own job table as a rollback guard, fed by RECORD frames, and a
-// journal that is synced before a start and otherwise within a second. It denies starts that break the rules
-// relevant here (1 definition, 4 due time, 5 attempts, 0 stale or waiting for RESUME), and reports live and
-// ended runs to a new network process.
+// It outlives the network process. The real runner's code verifies records, authorizes starts and keeps the
+// journal (sim_authorize.h). Only the outside world is simulated: files (sim_files.h), accounts, zones and
+// watched paths (sim_host.h), and the jobs' processes (sim_processes.c).
 //
 // A job's argv describes its behavior: {"work", "for=5000", "exit=1" ...}. See struct sim_work.
 #ifndef TESTS_SIM_WORLD_SIM_RUNNER_H
 #define TESTS_SIM_WORLD_SIM_RUNNER_H
 
-#include "crdt/authority_log.h"
-#include "crdt/job_table.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/runner/trust/ballot_box.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/definition.h"
 
+struct authority_log;
+struct check;
 struct effect_write;
 struct sim;
 struct sim_node;
@@ -33,11 +33,9 @@ struct sim_work {
     bool crashes_machine;  // deadly: the machine loses power when the run ends
 };
 
-enum { SIM_RUNNER_PARKED_MAX = 16, SIM_RUNNER_PROOFS_MAX = 32, SIM_RUNNER_ZONES_MAX = 16 };
-
 enum sim_run_state { SIM_RUN_LIVE, SIM_RUN_OVER, SIM_RUN_ENDED, SIM_RUN_ACKNOWLEDGED };
 
-struct sim_run { // a run, which is also its journal entry
+struct sim_run { // a job's process
     struct run_id id;
     struct hash occurrence;
     struct frame_start start;
@@ -56,13 +54,12 @@ struct sim_run { // a run, which is also its journal entry
     uint64_t kept_bytes;                 // bytes of that output stored on the node's disk
     bool is_closed;                      // the job has closed its output
     bool has_no_pipe;                    // started by an earlier runner, or ended without output
-    bool is_undone;                      // due in the future after a clock correction, so it may run again
     bool is_silent;                      // no network process has the output pipe
     bool is_stopping;                    // has been signalled to stop
     uint64_t end_ms;                     // true time of the end, unless the run is frozen again
     uint64_t frozen_since_ms, frozen_ms; // start of the current freeze, or 0; total of earlier freezes
     uint64_t forks;                      // the runner's fork count when the run started
-    uint64_t runner_number, boot;        // the runner and the boot of the machine in which it started
+    uint64_t boot;                       // the boot of the machine in which it started
     struct hash job;                     // hash of the job's name and incarnation
     uint64_t slots, gpus;                // resource demand
     bool is_pinned;                      // the job is not preemptible
@@ -71,14 +68,8 @@ struct sim_run { // a run, which is also its journal entry
     struct frame ended;
 };
 
-struct sim_proof { // an upstream result that the runner was shown
-    struct hash cause;
-    uint8_t upstream_index;
-};
-
 struct sim_witness { // observes the runners of all nodes
-    // A frame from the network process arrives. With a witness, runners ask for the proofs of upstream
-    // results.
+    // A frame from the network process arrives.
     void (*on_frame)(struct sim_witness *witness, const struct frame *frame);
     // A command starts. The callback may change run->work.
     void (*on_start)(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
@@ -105,28 +96,21 @@ struct sim_runner {
     bool is_stopping; // sim_runner_stop was called
     bool is_broken;   // cannot write its journal, and so starts no runs
     bool is_hung;     // paused, while the network process runs on; clear it before sim_runner_thaw()
-    uint64_t gap_end_ns;
-    uint64_t synced_ms; // true time up to which the journal is durable
+    uint64_t gap_ms, gap_end_ns; // length and end of the last long pause
+    uint64_t synced_ms;          // true time up to which the journal is durable
     bool is_dirty;
     int32_t pid;
     struct sim_transit *held_first, *held_last; // owned; frames that arrived while stopped
-    struct frame parked[SIM_RUNNER_PARKED_MAX]; // START frames waiting for their definition
-    size_t parked_count;
-    struct sim_proof proofs[SIM_RUNNER_PROOFS_MAX]; // a ring
-    size_t proof_count;
-    struct authority_log authority;
-    struct ballot_box ballots;
-    struct table table;
-    struct sim_run **runs; // owned; all runs since the simulation started
+    struct sim_run **runs;                      // owned; all runs since the simulation started
     size_t run_count, run_capacity;
     size_t open;                             // runs before this index are acknowledged
     unsigned denied[FRAME_RULE_PENDING + 1]; // number of denials per rule
-    uint8_t when_rule;        // rule under which jobs with conditions are denied, or 0 if conditions hold
-    const char *when_reading; // reason given in that denial
-    const char *zone_version; // tzdata version, or NULL for the default
-    const char *zone_file;    // file served for every zone; NULL for the real one, "" for none
-    char zones_wanted[SIM_RUNNER_ZONES_MAX][FRAME_NAME_SIZE];
-    size_t zones_wanted_count;
+    uint8_t when_rule;            // rule under which jobs with conditions are denied, or 0 if conditions hold
+    const char *when_reading;     // reason given in that denial
+    const char *zone_version;     // tzdata version, or NULL for the default
+    const char *zone_file;        // file served for every zone; NULL for the real one, "" for none
+    int directory;                // DIR/runner (sim_files.h)
+    struct sim_real_runner *real; // owned (sim_authorize.h)
 };
 
 void sim_runner_init(struct sim_runner *runner, struct sim_node *node);
@@ -142,7 +126,7 @@ void sim_runner_network_died(struct sim_runner *runner);
 void sim_runner_forget_ahead(struct sim_runner *runner);
 void sim_runner_thaw(struct sim_runner *runner, uint64_t gap_ms);
 
-// Copy the journal of another machine, which may be running, and erase the journal.
+// Copy the runner's files from another machine, which may be running, and erase them.
 void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from);
 void sim_runner_erase(struct sim_runner *runner);
 
@@ -152,11 +136,14 @@ void sim_runner_receive(struct sim_runner *runner, const struct frame *frame);
 // Sets zone_file and resends the zones, as after a package update.
 void sim_runner_set_zones(struct sim_runner *runner, const char *zone_file);
 
+// Returns the id of the definition that the runner takes for the job's current one, or NULL.
+const struct hash *sim_runner_find_definition(const struct sim_runner *runner, const char *name);
+const struct authority_log *sim_runner_authority(const struct sim_runner *runner); // of a running runner
 size_t sim_runner_live_count(const struct sim_runner *runner);
 
 // Internal functions in sim_processes.c, used by sim_runner.c.
-void sim_processes_spawn(struct sim_runner *runner, const struct frame *start,
-                      const struct definition *definition, const struct ledger_occurrence *occurrence);
+void sim_processes_spawn(struct sim_runner *runner, const struct check *check);
+void sim_processes_synced(struct sim_runner *runner); // notes that the whole journal is durable
 void sim_processes_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action);
 void sim_processes_unfreeze_all(struct sim_runner *runner);
 void sim_processes_acknowledged(struct sim_runner *runner, const struct run_id *id);
@@ -168,8 +155,5 @@ void sim_processes_lose_runs(struct sim_runner *runner);   // marks all live run
 void sim_processes_terminate_runs(struct sim_runner *runner);
 void sim_processes_forget_unsynced(struct sim_runner *runner);
 void sim_runner_send(struct sim_runner *runner, const struct frame *frame);
-// Returns the number of the last attempt of this occurrence, or 0 if there was none.
-uint16_t sim_runner_last_attempt(const struct sim_runner *runner, const struct hash *occurrence,
-                                 int64_t offset_ms);
 
 #endif

@@ -2,7 +2,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "proto/reason/reason.h"
-#include "tests/sim/world/sim_runner.h"
+#include "tests/sim/world/sim_host.h"
 
 static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
 
@@ -230,42 +230,22 @@ static const struct definition_trigger ON_DEATH = {
 static const struct definition_trigger ON_NODE_EVENT = {
     .kind = DEFINITION_EVENT, .name = "main/usb", .from = DEFINITION_FROM_NODES};
 
-static void ignore_frame(struct sim_witness *witness, const struct frame *frame)
-{
-    (void)witness, (void)frame;
-}
-
-static void ignore_start(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
-                         const struct ledger_occurrence *occurrence)
-{
-    (void)witness, (void)node, (void)run, (void)occurrence;
-}
-
 // Starts four nodes, and fires the job's trigger once. Without one, the job gets an interval that counts from
 // the end of a run. Returns at 10:01:30, when the run has been due for a while.
 static struct sim *begin_and_fire(struct sim_job job)
 {
-    // A witness makes the runners ask for proofs.
-    static struct sim_witness witness = {.on_frame = ignore_frame, .on_start = ignore_start};
     job.from_end = !job.waits;
     job.every_ms = job.waits ? 0 : SECONDS(50);
     job.not_after_ms = job.waits ? 0 : scenario_time("2026-09-22 10:01:20");
     job.node = job.waits == &ON_FILE || job.waits == &ON_BOOT ? "n1" : NULL;
     struct sim *sim = begin(4, 1, job);
     struct sim_node *first = sim->nodes[0];
-    sim->witness = &witness;
     for (size_t i = 0; job.waits && i < job.waits->job_count; i++)
         scenario_define(first, &(struct sim_job){.name = i ? "other" : "up",
                                                  .at_ms = scenario_time("2026-09-22 10:01:00")});
     scenario_until(sim, "2026-09-22 10:01:00");
     if (job.waits == &ON_FILE)
-        sim_runner_send(&first->runner, &(struct frame){.kind = FRAME_FILE_CHANGED,
-                                                        .file_change = "a.csv",
-                                                        .batch = FRAME_BATCH_WAITING,
-                                                        .start = {.definition = current_version(sim),
-                                                                  .cause = FRAME_FILE,
-                                                                  .cause_record = {{1}},
-                                                                  .attempt = 1}});
+        sim_host_offer_files(&first->runner, "work", &(struct hash){{1}}, FRAME_BATCH_WAITING);
     if (job.waits == &ON_BOOT) {
         sim_node_power_cut(first);
         sim_node_switch_on(first);

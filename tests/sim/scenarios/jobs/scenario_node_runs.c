@@ -456,10 +456,10 @@ static void later_label_starts_the_file_watcher(void **state)
         .name = "dump", .waits = &ON_FILE, .spread = DEFINITION_SPREAD_ALL, .where = {&SENSOR, 1}};
     scenario_define(sim->nodes[0], &dump);
     sim_run(sim, SECONDS(10));
-    assert_null(table_find_job(&sim->nodes[1]->runner.table, "main", "dump"));
+    assert_null(sim_runner_find_definition(&sim->nodes[1]->runner, "dump"));
     set_label(sim->nodes[1], 2, &SENSOR);
     sim_run(sim, SECONDS(1));
-    assert_non_null(table_find_job(&sim->nodes[1]->runner.table, "main", "dump"));
+    assert_non_null(sim_runner_find_definition(&sim->nodes[1]->runner, "dump"));
     scenario_end(sim);
 }
 

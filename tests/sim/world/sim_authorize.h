@@ -1,0 +1,36 @@
+// sim_authorize.h - passes records and START frames to the real runner's checks (node/runner/authorize and
+// trust). No rule is decided here.
+#ifndef TESTS_SIM_WORLD_SIM_AUTHORIZE_H
+#define TESTS_SIM_WORLD_SIM_AUTHORIZE_H
+
+#include "node/runner/authorize/parked_starts.h"
+#include "node/runner/authorize/start_check.h"
+#include "node/runner/exec/start_journal.h"
+#include "node/runner/watch/watchers_supervisor.h"
+#include "tests/sim/world/sim_runner.h"
+
+struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) that the checks use
+    struct zone_files zones;
+    struct watchers watchers;
+
+    // Valid while the runner is running.
+    struct verified_records verified;
+    struct journal journal;
+    struct rate_limit rate_limit;
+    struct ballot_box ballots;
+    struct processes processes;
+    struct parked_starts parked;
+    uint64_t tokens, tokens_at_ms;
+};
+
+// Loads the runner's files. On a new machine, first writes them as `katydid join` does.
+void sim_authorize_open(struct sim_runner *runner);
+void sim_authorize_close(struct sim_runner *runner); // drops all that the runner holds in memory
+
+void sim_authorize_record(struct sim_runner *runner,
+                          const struct frame *frame); // FRAME_RECORD or FRAME_PROOF
+void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start);
+// Checks the parked STARTs that are stale or waited for `answer`, which may be NULL.
+void sim_authorize_parked(struct sim_runner *runner, const struct verified_answer *answer);
+
+#endif
