@@ -45,6 +45,13 @@ static void require(const struct check *check, const struct judged *judged, enum
                  judged->expected.due_ms == CROSSING_NEVER ? 0 : (double)judged->expected.due_ms / 1000);
 }
 
+// Returns true, and counts the check, if an exemption applies.
+static bool is_excused(const struct check *check, enum sim_rule rule, bool holds,
+                       enum sim_exemption exemption)
+{
+    return exemption && sim_rule_unless(check->world->sim, rule, holds, exemption);
+}
+
 // Returns when the task had succeeded or used up its retries, or CROSSING_NEVER.
 static int64_t done_ms(const struct judged *judged)
 {
@@ -109,13 +116,16 @@ static void check_reported(const struct check *check, const struct judged *judge
     const struct crossing_job *job = &check->history->jobs[judged->task.job];
     const struct model_progress *progress = &judged->progress;
     const int64_t due_ms = judged->expected.due_ms, until_ms = deadline_ms(check, judged);
-    if (job->pause.from_ms <= until_ms && due_ms <= job->pause.until_ms)
-        return;
-    if (is_awaited(judged) && done_ms(judged) > until_ms)
-        require(check, judged, SIM_RULE_REPORTED,
-                is_named(check, judged->task.job, due_ms, until_ms) ||
-                    ((!progress->attempt_count || progress->ended_ms <= until_ms) &&
-                     has_recovered(check, judged, until_ms)),
+    const enum sim_exemption paused = sim_exempt_if(
+        job->pause.from_ms <= until_ms && due_ms <= job->pause.until_ms, EXEMPT_REPORTED_PAUSED);
+    enum sim_exemption recovered =
+        sim_exempt_if((!progress->attempt_count || progress->ended_ms <= until_ms) &&
+                          has_recovered(check, judged, until_ms),
+                      EXEMPT_REPORTED_RECOVERED);
+    bool holds = is_named(check, judged->task.job, due_ms, until_ms);
+    if (is_awaited(judged) && done_ms(judged) > until_ms &&
+        !is_excused(check, SIM_RULE_REPORTED, holds, paused ? paused : recovered))
+        require(check, judged, SIM_RULE_REPORTED, holds,
                 "has not ended within the grace, and status does not name the job");
     // Each node reports on its own tasks of a job on all nodes, which it cannot do while it is offline
     const struct crossing_span outage = check->history->outage;
@@ -123,11 +133,11 @@ static void check_reported(const struct check *check, const struct judged *judge
     if (job->placement == PLACE_ALL && judged->task.task == check->history->down_node &&
         progress->ended_ms <= outage.from_ms && outage.from_ms < noticed_ms)
         noticed_ms = outage.until_ms + NOTICE_MS;
-    if (progress->has_failed && !progress->is_doubtful && progress->ok_ms == CROSSING_NEVER)
-        require(check, judged, SIM_RULE_REPORTED,
-                is_named(check, judged->task.job, due_ms, MAX_OF(until_ms, noticed_ms)) ||
-                    has_recovered(check, judged, noticed_ms),
-                "failed, and status does not name the job");
+    recovered = sim_exempt_if(has_recovered(check, judged, noticed_ms), EXEMPT_REPORTED_RECOVERED);
+    holds = is_named(check, judged->task.job, due_ms, MAX_OF(until_ms, noticed_ms));
+    if (progress->has_failed && !progress->is_doubtful && progress->ok_ms == CROSSING_NEVER &&
+        !is_excused(check, SIM_RULE_REPORTED, holds, paused ? paused : recovered))
+        require(check, judged, SIM_RULE_REPORTED, holds, "failed, and status does not name the job");
 }
 
 // Returns true if the task gives no cause for alarm: it succeeded well within the grace, or was not wanted.
@@ -186,8 +196,11 @@ static void check_healthy(const struct check *check, size_t job)
          i++)
         is_last_well &= history->attempts[i].job != 0 ||
                         history->attempts[i].ended_ms < (CROSSING_ROUND_COUNT + 1) * CROSSING_ROUND_MS;
-    if (last && is_all_well && !has_dead_branch(history, job))
-        require(check, last, SIM_RULE_HEALTHY, !is_named(check, job, 0, CROSSING_NEVER),
+    const bool is_never_named = !is_named(check, job, 0, CROSSING_NEVER);
+    if (last && is_all_well &&
+        !is_excused(check, SIM_RULE_HEALTHY, is_never_named,
+                    sim_exempt_if(has_dead_branch(history, job), EXEMPT_HEALTHY_DEAD_BRANCH)))
+        require(check, last, SIM_RULE_HEALTHY, is_never_named,
                 "and all before it went well, but status named the job");
     if (last && is_last_well && last->task.round == CROSSING_ROUND_COUNT - 1)
         require(check, last, SIM_RULE_HEALTHY, !(history->polls[history->poll_count - 1].named >> job & 1),

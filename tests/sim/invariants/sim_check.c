@@ -8,7 +8,6 @@
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
@@ -38,7 +37,6 @@ enum {
 
 void sim_check_deinit(struct sim_check *check)
 {
-    free(check->forgeries);
     free(check->starts);
     free(check->holds);
     free(check->connectivity.items);
@@ -67,6 +65,11 @@ uint64_t sim_check_slowness_ms(const struct sim *sim)
 void sim_check_disturbed(struct sim *sim)
 {
     sim->check->disturbed_ms = sim->now_ms;
+}
+
+bool sim_check_was_disturbed(const struct sim *sim, uint64_t since_ms)
+{
+    return sim->check->disturbed_ms + DISTURBED_MS + sim_check_slowness_ms(sim) >= since_ms;
 }
 
 void sim_check_restored(struct sim *sim, const struct sim_node *node)
@@ -103,12 +106,6 @@ static struct sim_ownership *hold_of(struct sim *sim, const char *job, size_t no
     while (name < sim->jobs->name_count && strcmp(sim->jobs->names[name].full, job) != 0)
         name++;
     return name < sim->jobs->name_count ? &check->holds[name * sim->node_count + node] : NULL;
-}
-
-bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms)
-{
-    const struct sim_ownership *hold = hold_of(sim, job, node);
-    return hold && (hold->is_owner || hold->lost_ms > since_ms);
 }
 
 // Compares two epochs. Does not use the core's comparison, so that a bug there is detected.
@@ -334,7 +331,6 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
     const struct sim_version *version = sim_jobs_version_of(sim, &start->definition);
     char due[32];
     sim->check->asked_count++;
-    node->asked_ms = sim_node_wall_ms(node);
     sim_trace_u64(sim, (uint64_t)start->due_ms);
     if (!sim_rule(sim, SIM_RULE_SIGNED, version != NULL)) {
         sim_fail(sim, "%s requests a job that was never signed", node->identity->name);
@@ -343,11 +339,11 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
     if (!sim_rule(sim, SIM_RULE_EARLY, start->due_ms <= sim_node_wall_ms(node) + start->clock_offset_ms))
         sim_fail(sim, "%s requests %s before its due time %s", node->identity->name, version->job,
                  text_of(start->due_ms, due));
-    if (start->trigger != FRAME_TRIGGER_MANUAL && !is_clock_off(node) &&
-        (start->due_ms || hash_is_zero(&start->cause_record)) &&
-        !sim_rule(sim, SIM_RULE_DUE,
-                  is_backfill(start) ? sim_jobs_was_due(sim, &start->definition, start->due_ms)
-                                     : sim_jobs_is_due(sim, &start->definition, start->due_ms)))
+    if (start->trigger != FRAME_TRIGGER_MANUAL && (start->due_ms || hash_is_zero(&start->cause_record)) &&
+        !sim_rule_unless(sim, SIM_RULE_DUE,
+                         is_backfill(start) ? sim_jobs_was_due(sim, &start->definition, start->due_ms)
+                                            : sim_jobs_is_due(sim, &start->definition, start->due_ms),
+                         sim_exempt_if(is_clock_off(node), EXEMPT_DUE_CLOCK_OFF)))
         sim_fail(sim, "%s requests %s at %s, which is not a due time", node->identity->name, version->job,
                  text_of(start->due_ms, due));
     if (start->trigger != FRAME_TRIGGER_MANUAL && !is_backfill(start) &&
@@ -364,50 +360,47 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
                  version->job, text_of(start->due_ms, due), start->attempt, reason);
 }
 
-static bool is_active(const struct table_job *row, const struct hash *definition)
+// Returns whether the denial is about a definition that the operator has replaced or deleted. The change may
+// have raced with the START, or only one of the node's two processes has lost it in a power cut.
+static bool is_edited(const struct sim *sim, const struct frame *denied)
 {
-    return row && row->active && hash_equal(&row->active->id.hash, definition);
+    const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
+    const struct sim_name *name = version ? sim_jobs_find(sim, strchr(version->job, '/') + 1) : NULL;
+    const enum reason_code code = reason_code(denied->reason);
+    return name && (name->is_deleted || !hash_equal(&name->definition, &denied->start.definition)) &&
+           (code == REASON_DEFINITION_DIFFERS || code == REASON_DEFINITION_DELETED ||
+            code == REASON_DEFINITION_REPLACED);
 }
 
-// Returns whether the core or the runner has a different definition than the denied START. This happens when
-// an edit races with the START, or when only one of the two loses the edit in a power cut.
-static bool is_edited(const struct sim_node *node, const struct frame *denied,
-                      const struct sim_version *version)
+static enum sim_exemption excuse_denial(const struct sim_node *node, const struct frame *denied)
 {
-    const struct hash *definition = &denied->start.definition;
-    const char *name = version ? strchr(version->job, '/') + 1 : "";
-    const struct hash *known = sim_runner_find_definition(&node->runner, name);
-    return version && node->core &&
-           (!is_active(jobs_row(&node->core->jobs, version->job), definition) || !known ||
-            !hash_equal(known, definition));
+    const struct sim *sim = node->sim;
+    if (is_edited(sim, denied))
+        return EXEMPT_DENIED_EDITED;
+    if (is_clock_off(node))
+        return EXEMPT_DENIED_CLOCK_OFF;
+    if (node->has_lost_data)
+        return EXEMPT_DENIED_LOST_DATA;
+    // After a clock jump, the runner may remember a start that the node's database does not have (rule 5). A
+    // node that adopts wrong fleet time may also request a retry too late.
+    return sim_exempt_if(sim->check->is_time_unknown &&
+                             (denied->rule == 5 || denied->start.clock_offset_ms ||
+                              denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS),
+                         EXEMPT_DENIED_TIME_UNKNOWN);
 }
 
-// Returns whether the start was requested within its window, but reached the runner after the window closed.
-static bool has_just_closed(const struct sim_node *node, const struct frame *denied)
-{
-    const struct run *run = node->core ? runs_find(&node->core->runs, &denied->run) : NULL;
-    const struct job *job = run ? jobs_find(&node->core->jobs, run->job) : NULL;
-    int64_t latest_ms = job ? misfire_latest_ms(&node->core->schedule, job, &run->key) : INT64_MAX;
-    return denied->rule == 4 && node->asked_ms <= latest_ms && latest_ms < sim_node_wall_ms(node);
-}
-
-void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied)
+void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied, bool was_valid)
 {
     const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
     char due[32];
     sim_log(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
             version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->rule,
             reason_text(denied->reason).text);
-    // After a clock jump, the runner may remember a start that the node's database does not have (rule 5). A
-    // node that adopts wrong fleet time may also request a retry too late.
-    bool is_clock_jump =
-        sim->check->is_time_unknown && (denied->rule == 5 || denied->start.clock_offset_ms ||
-                                        denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS);
-    bool is_violation = denied->rule != 0 && node->clock_set_ms < sim->now_ms && !node->has_lost_data &&
-                        !is_clock_jump && !is_clock_off(node) && !is_edited(node, denied, version) &&
-                        !has_just_closed(node, denied);
-    sim->check->denied_count += is_violation;
-    if (!sim_rule(sim, SIM_RULE_DENIED, !is_violation || sim->check->allows_denials))
+    if (denied->rule == 0) // not a verdict: the core sends the START again
+        return;
+    const enum sim_exemption exemption = was_valid ? EXEMPT_DENIED_IN_TRANSIT : excuse_denial(node, denied);
+    sim->check->denied_count += !exemption;
+    if (!sim_rule_unless(sim, SIM_RULE_DENIED, false, exemption))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,
                  version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->start.attempt,
                  denied->rule, reason_text(denied->reason).text);
@@ -427,17 +420,22 @@ bool sim_check_was_early(const struct sim *sim, const struct sim_start *start)
     return start->due_ms > sim->start_wall_ms + (int64_t)start->started_ms + CLOCK_AHEAD_MS;
 }
 
-// Returns whether starting the same due time again as `later` was correct after `earlier`.
-static bool is_justified(const struct sim *sim, const struct sim_start *earlier,
-                         const struct sim_start *later)
+// Returns whether `later` is a retry of `earlier`, or a rerun after it was lost.
+static bool is_next_attempt(const struct sim_start *earlier, const struct sim_start *later)
 {
-    if (earlier->is_lost)
-        return true;
-    if (earlier->status == LEDGER_OPEN) // the runner is alive, but its network process may have seemed dead
-        return sim_propagation_was_down(sim, earlier->node, earlier->started_ms);
-    if (is_end_unknown(sim, earlier, later->node))
-        return true;
-    return (earlier->status != LEDGER_OK || earlier->is_judged) && later->attempt > earlier->attempt;
+    return earlier->is_lost ||
+           (earlier->status != LEDGER_OPEN && (earlier->status != LEDGER_OK || earlier->is_judged) &&
+            later->attempt > earlier->attempt);
+}
+
+// Returns why the node of `later` had to take `earlier` for lost.
+static enum sim_exemption excuse_rerun(const struct sim *sim, const struct sim_start *earlier,
+                                       const struct sim_start *later)
+{
+    if (earlier->status == LEDGER_OPEN)
+        return sim_exempt_if(sim_propagation_was_down(sim, earlier->node, earlier->started_ms),
+                             EXEMPT_DUPLICATE_SEEMED_DEAD);
+    return sim_exempt_if(is_end_unknown(sim, earlier, later->node), EXEMPT_DUPLICATE_END_UNKNOWN);
 }
 
 // Returns whether every running node has had its disk replaced since the start, and so has no record of it.
@@ -451,11 +449,27 @@ static bool is_lost_everywhere(const struct sim *sim, const struct sim_start *st
     return true;
 }
 
+static enum sim_exemption excuse_duplicate(const struct sim *sim, const struct sim_start *earlier,
+                                           const struct sim_node *by)
+{
+    const struct sim_check *check = sim->check;
+    if (check->cloned_ms && check->cloned_ms + START_MS >= earlier->started_ms)
+        return EXEMPT_DUPLICATE_CLONED;
+    // A node that lost its disk may know no peers when it starts, and works alone until one contacts it.
+    if ((by->has_lost_data && sim->now_ms - by->up_ms < START_MS) || is_lost_everywhere(sim, earlier))
+        return EXEMPT_DUPLICATE_LOST_DATA;
+    if (sim_check_was_disturbed(sim, earlier->started_ms))
+        return EXEMPT_DUPLICATE_DISTURBED;
+    return sim_exempt_if(sim->net->loss, EXEMPT_DUPLICATE_PACKET_LOSS);
+}
+
 static void check_duplicate(struct sim *sim, const struct sim_start *earlier, const struct sim_start *later)
 {
     char due[32];
-    if (sim_check_was_early(sim, earlier)) // an early run is undone, so its due time may run again
+    if (sim_check_was_early(sim, earlier)) { // an early run is undone, so its due time may run again
+        sim_rule_unless(sim, SIM_RULE_DUPLICATE, is_next_attempt(earlier, later), EXEMPT_DUPLICATE_EARLY);
         return;
+    }
     bool is_live = earlier->status == LEDGER_OPEN && !earlier->is_lost;
     bool is_same = earlier->node == later->node && node_id_equal(&earlier->id, &later->id);
     if (is_same && !sim_rule(sim, SIM_RULE_RUNNING, !is_live))
@@ -465,26 +479,22 @@ static void check_duplicate(struct sim *sim, const struct sim_start *earlier, co
     // (replay_guard.h).
     bool is_misjudged =
         (earlier->uses_fleet_time || later->uses_fleet_time) && sim->nodes[later->node]->has_lost_data;
-    if (is_same && !sim_rule(sim, SIM_RULE_ATTEMPT,
-                             earlier->attempt != later->attempt || earlier->is_lost || is_misjudged))
+    if (is_same &&
+        !sim_rule_unless(sim, SIM_RULE_ATTEMPT, earlier->attempt != later->attempt,
+                         earlier->is_lost ? EXEMPT_ATTEMPT_LOST
+                                          : sim_exempt_if(is_misjudged, EXEMPT_ATTEMPT_FLEET_TIME)))
         sim_fail(sim, "n%zu starts attempt %u of %s, due %s, twice", later->node + 1, later->attempt,
                  later->job, text_of(later->due_ms, due));
-    // A node that lost its disk may know no peers when it starts, and works alone until one contacts it.
-    const struct sim_node *by = sim->nodes[later->node];
-    bool is_new_here = by->has_lost_data && sim->now_ms - by->up_ms < START_MS;
-    // Duplicates are expected while two machines act as one node, but not afterwards.
-    bool is_disturbed =
-        sim->net->loss || is_new_here || is_lost_everywhere(sim, earlier) ||
-        sim->check->disturbed_ms + DISTURBED_MS + sim_check_slowness_ms(sim) >= earlier->started_ms ||
-        (sim->check->cloned_ms && sim->check->cloned_ms + START_MS >= earlier->started_ms);
-    if (!sim_rule(sim, SIM_RULE_DUPLICATE,
-                  is_justified(sim, earlier, later) || is_disturbed || !sim->check->is_strict))
+    const enum sim_exemption rerun = excuse_rerun(sim, earlier, later);
+    if (sim->check->is_strict &&
+        !sim_rule_unless(sim, SIM_RULE_DUPLICATE, is_next_attempt(earlier, later),
+                         rerun ? rerun : excuse_duplicate(sim, earlier, sim->nodes[later->node])))
         sim_fail(
             sim,
             "n%zu starts %s, due %s, attempt %u, which n%zu started as attempt %u, with all nodes connected",
             later->node + 1, later->job, text_of(later->due_ms, due), later->attempt, earlier->node + 1,
             earlier->attempt);
-    if (is_justified(sim, earlier, later))
+    if (rerun || is_next_attempt(earlier, later))
         return;
     sim->check->duplicate_count++;
     sim_log(sim, "duplicate: %s, due %s, on n%zu and n%zu", later->job, text_of(later->due_ms, due),
@@ -496,6 +506,7 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
 {
     struct sim_check *check = sim->check;
     char due[32];
+    sim_rule(sim, SIM_RULE_DENIED, true);
     GROW(check->starts, check->start_count + 1, check->start_capacity);
     struct sim_start *start = &check->starts[check->start_count];
     *start = (struct sim_start){.definition = run->start.definition,

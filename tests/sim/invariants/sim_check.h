@@ -64,18 +64,11 @@ struct sim_ownership { // one node's ownership state for one job
     uint64_t lost_ms;  // true time at which the node last lost ownership
 };
 
-struct sim_forgery { // a forged claim
-    struct ledger_occurrence occurrence;
-    size_t node;
-    uint64_t at_ms; // true time
-};
-
 struct sim_check {
     struct sim_start *starts; // owned; in start order
     size_t start_count, start_capacity;
     size_t asked_count, denied_count; // START frames sent by cores; denials under rules 1-8
     size_t duplicate_count; // due times started again although the first run was alive or had succeeded
-    bool allows_denials;    // the scenario provokes denials on purpose
     int64_t lag_ms;         // tolerated time error of an isolated node with a wrong clock
     bool is_time_unknown;   // a majority of clocks may be wrong, so fleet time may be wrong too
     int64_t propagation_ms; // maximum time for a change to reach every node
@@ -87,8 +80,6 @@ struct sim_check {
     struct sim_connectivity connectivity; // empty unless sim_connectivity_start() was called
     struct sim_ownership *holds;          // owned; indexed by job, then node
     size_t hold_count;
-    struct sim_forgery *forgeries; // owned
-    size_t forgery_count, forgery_capacity;
 };
 
 void sim_check_deinit(struct sim_check *check);
@@ -97,13 +88,16 @@ void sim_check_booted(struct sim *sim, struct sim_node *node);
 void sim_check_exited(struct sim *sim, struct sim_node *node);
 // Records that a fault is disturbing the fleet now: a partition, a stopped process or a clock jump.
 void sim_check_disturbed(struct sim *sim);
+// Returns whether such a fault, or its aftermath, may have separated nodes since true time `since_ms`.
+bool sim_check_was_disturbed(const struct sim *sim, uint64_t since_ms);
 // Records that the node's disk was restored from an image, which erases its later promises.
 void sim_check_restored(struct sim *sim, const struct sim_node *node);
 // Records that `copy` has a clone of the disk of `of`, and so inherits its promises.
 void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of);
 void sim_check_stepped(struct sim *sim, struct sim_node *node);
 void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *start);
-void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied);
+// `was_valid` says that the START would have passed at the time when it was sent.
+void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied, bool was_valid);
 void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_run *run,
                        const struct ledger_occurrence *occurrence);
 void sim_check_ended(struct sim *sim, struct sim_node *node, const struct sim_run *run);
@@ -122,7 +116,6 @@ uint64_t sim_check_slowness_ms(const struct sim *sim);
 // Returns the job's most recent start on any node, or NULL.
 const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name);
 const struct sim_start *sim_check_find_start(const struct sim *sim, const struct run_id *run);
-bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms);
 // Returns whether the run started before its true due time because a clock was ahead.
 bool sim_check_was_early(const struct sim *sim, const struct sim_start *start);
 

@@ -122,7 +122,8 @@ static uint64_t first_start_ms(const struct sim *sim, const struct expected *exp
 
 // Returns whether the job's busy policy or the poison-job guard may skip a run that is due at `at_ms` and is
 // considered at some time up to `until_ms`.
-static bool may_skip(const struct sim *sim, const struct sim_name *name, uint64_t at_ms, uint64_t until_ms)
+static enum sim_exemption excuse_skip(const struct sim *sim, const struct sim_name *name, uint64_t at_ms,
+                                      uint64_t until_ms)
 {
     size_t lost_count = 0;
     for (size_t i = 0; i < sim->check->start_count; i++) {
@@ -132,17 +133,17 @@ static bool may_skip(const struct sim *sim, const struct sim_name *name, uint64_
         if (name->job.busy != DEFINITION_BUSY_ALLOW && start->started_ms <= at_ms + SIM_FAILOVER_LATE_MS &&
             start->due_ms < sim->start_wall_ms + (int64_t)at_ms &&
             (!start->ended_ms || start->ended_ms >= at_ms))
-            return true;
+            return EXEMPT_MISSED_BUSY;
         lost_count += start->is_lost || start->is_end_lost;
     }
-    return lost_count >= POISON_COUNT;
+    return sim_exempt_if(lost_count >= POISON_COUNT, EXEMPT_MISSED_POISON);
 }
 
 static void check_in_time(struct sim *sim, const struct expected *expected, enum sim_rule rule)
 {
     uint64_t late_ms = expected->at_ms + SIM_FAILOVER_LATE_MS, started_ms = first_start_ms(sim, expected);
-    if (!sim_rule(sim, rule,
-                  started_ms <= late_ms || may_skip(sim, expected->name, expected->at_ms, late_ms)))
+    if (!sim_rule_unless(sim, rule, started_ms <= late_ms,
+                         excuse_skip(sim, expected->name, expected->at_ms, late_ms)))
         sim_fail(sim, "%s, due at %.3f s, %s, with no new fault since %u s before", expected->name->full,
                  seconds(expected->at_ms), started_ms == UINT64_MAX ? "never starts" : "starts late",
                  SIM_FAILOVER_RECOVERY_MS / 1000);
@@ -159,15 +160,16 @@ static bool was_whole_at(const struct sim *sim, uint64_t at_ms)
 static void check_eventually(struct sim *sim, const struct expected *expected, uint64_t expires_ms,
                              enum sim_rule rule)
 {
-    if (expected->name->job.on_lost == DEFINITION_ON_LOST_REPORT) // a claim alone may count as a lost run
-        return;
+    // A claim alone may count as a lost run.
+    const bool only_reports = expected->name->job.on_lost == DEFINITION_ON_LOST_REPORT;
     uint64_t at_ms = expected->at_ms,
              until_ms = MIN_OF(before(expires_ms, SIM_FAILOVER_LATE_MS), sim->now_ms);
     while (at_ms < until_ms && !was_whole_at(sim, at_ms))
         at_ms += 1000;
-    if (at_ms < until_ms && !sim_rule(sim, rule,
-                                      first_start_ms(sim, expected) != UINT64_MAX ||
-                                          may_skip(sim, expected->name, expected->at_ms, at_ms)))
+    if (at_ms < until_ms &&
+        !sim_rule_unless(sim, rule, first_start_ms(sim, expected) != UINT64_MAX,
+                         only_reports ? EXEMPT_MISSED_REPORT_ONLY
+                                      : excuse_skip(sim, expected->name, expected->at_ms, at_ms)))
         sim_fail(sim, "%s, due at %.3f s, never starts, although the fleet is whole at %.3f s",
                  expected->name->full, seconds(expected->at_ms), seconds(at_ms));
 }

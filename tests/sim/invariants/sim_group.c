@@ -76,10 +76,10 @@ void sim_group_started(struct sim_node *node, struct sim_run *run, const struct 
         return;
     run->group = group_of(node, definition);
     uint64_t apart_ms = MAX_OF(sim->check->split_ms, sim->check->cloned_ms);
-    if (apart_ms && apart_ms + SYNC_MS + held_for_ms(node, run) >= sim->now_ms)
-        return;
+    const bool was_split = apart_ms && apart_ms + SYNC_MS + held_for_ms(node, run) >= sim->now_ms;
     uint32_t count = count_live(sim, &run->group);
-    if (!sim_rule(sim, SIM_RULE_GROUP, count <= definition->group.limit))
+    if (!sim_rule_unless(sim, SIM_RULE_GROUP, count <= definition->group.limit,
+                         sim_exempt_if(was_split, EXEMPT_GROUP_SPLIT)))
         sim_fail(sim, "%s starts %s, making %u runs in group %s, whose limit is %u", node->identity->name,
                  definition->name, (unsigned)count, definition->group.name,
                  (unsigned)definition->group.limit);

@@ -3,7 +3,6 @@
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/retired_schedules.h"
-#include "node/core/job/evidence.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -88,38 +87,33 @@ static bool is_forged(const struct sim *sim, const struct control_run *row)
     return false;
 }
 
-// Returns whether the job's owner lacks the records of some node for the row's due time.
-static bool is_before_horizon(const struct sim *sim, const struct control_run *row)
+// Returns whether the node left the fleet while it could reach no node that would remember it.
+static bool has_left_unheard(const struct sim_node *node)
 {
-    for (size_t i = 0; i < sim->node_count; i++) {
-        struct core *core = sim->nodes[i]->core;
-        const struct job *job = core ? jobs_find(&core->jobs, row->job) : NULL;
-        if (job && job->ownership.role == OWNER_STATE_OWNER)
-            return evidence_at(&core->jobs, job, row->due_ms) == EVIDENCE_AWAITED;
-    }
-    return false;
+    const struct sim *sim = node->sim;
+    for (size_t i = 0; i < MIN_OF(sim->node_count, (size_t)64); i++)
+        if (node->left_heard_by >> i & 1 && !sim->nodes[i]->has_left && !sim->nodes[i]->has_lost_data)
+            return false;
+    return node->has_left;
 }
 
-// Returns whether the row waits for a node that left the fleet while it was cut off. To `node` it is merely
-// offline, so what it claimed or may have run stays open for 24 hours (docs/fleets.md).
-static bool awaits_departed_node(const struct sim *sim, const struct sim_node *node,
-                                 const struct control_run *row)
+// Returns whether the row waits for such a node. To the others it is merely offline, so what it claimed or
+// may have run stays open for 24 hours (docs/fleets.md).
+static bool awaits_departed_node(const struct sim *sim, const struct control_run *row)
 {
-    if (!node->core || row->status != LEDGER_OPEN)
+    if (row->status != LEDGER_OPEN)
         return false;
     const struct reason_text named = reason_string(row->reason, "node");
     const char *name = reason_code(row->reason) == REASON_MAY_HAVE_RUN ? named.text : row->owner;
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct sim_node *awaited = sim->nodes[i];
-        if (awaited->has_left && strcmp(awaited->identity->name, name) == 0)
-            return fleet_state_of(&node->core->fleet, &awaited->identity->id) != FLEET_LEFT &&
-                   is_before_horizon(sim, row);
+        if (strcmp(awaited->identity->name, name) == 0 && has_left_unheard(awaited))
+            return true;
     }
     return false;
 }
 
-static bool mark(const struct sim *sim, const struct sim_node *node, struct sim_outcomes *outcomes,
-                 const struct control_run *row)
+static bool mark(const struct sim *sim, struct sim_outcomes *outcomes, const struct control_run *row)
 {
     bool is_of_any = false;
     for (size_t version = 0; version < sim->jobs->version_count; version++) {
@@ -133,7 +127,7 @@ static bool mark(const struct sim *sim, const struct sim_node *node, struct sim_
                 continue;
             outcome->row_count++;
             outcome->is_forged |= row->status == LEDGER_OPEN && is_forged(sim, row);
-            outcome->is_unknowable |= awaits_departed_node(sim, node, row);
+            outcome->is_unknowable |= awaits_departed_node(sim, row);
             outcome->status = MAX_OF(outcome->status, row->status);
         }
     }
@@ -145,7 +139,7 @@ static bool matches_time(const struct sim *sim, int64_t reported_ms, int64_t sho
 {
     int64_t true_ms = sim->start_wall_ms + (int64_t)at_ms;
     bool is_right = llabs(shown_ms - true_ms) <= CORRECTION_MS;
-    if (sim->check->is_time_unknown || (sim->check->lag_ms && llabs(reported_ms - shown_ms) <= CORRECTION_MS))
+    if (sim->check->lag_ms && llabs(reported_ms - shown_ms) <= CORRECTION_MS)
         return true; // the time was recorded while the clock was wrong
     return reported_ms == shown_ms ||
            (!is_right && reported_ms <= true_ms + CORRECTION_MS + sim->check->lag_ms &&
@@ -155,17 +149,18 @@ static bool matches_time(const struct sim *sim, int64_t reported_ms, int64_t sho
 static void check_run(struct sim *sim, const struct sim_node *node, const struct control_run *row)
 {
     const struct sim_start *start = sim_check_find_start(sim, &row->run);
-    if (is_forged(sim, row))
-        return;
-    if (!sim_rule(sim, SIM_RULE_INVENTED, row->status < LEDGER_FAILED || start))
+    const enum sim_exemption forged = sim_exempt_if(is_forged(sim, row), EXEMPT_MALICIOUS);
+    if (!sim_rule_unless(sim, SIM_RULE_INVENTED, row->status < LEDGER_FAILED || start, forged))
         sim_fail(sim, "%s reports a run of %s that no runner started", node->identity->name, row->job);
     if (!start || !start->is_acknowledged || row->status < LEDGER_TIMEOUT)
         return;
     // A run that a wrong clock started is reported by that clock until shortly after the correction.
-    bool is_then = sim_check_was_early(sim, start) ||
-                   (matches_time(sim, row->started_ms, start->started_wall_ms, start->started_ms) &&
-                    matches_time(sim, row->ended_ms, start->ended_wall_ms, start->ended_ms));
-    if (!sim_rule(sim, SIM_RULE_ACCURATE, (row->status == start->status || start->is_judged) && is_then))
+    const enum sim_exemption clock =
+        sim_exempt_if(sim->check->is_time_unknown || sim_check_was_early(sim, start), EXEMPT_ACCURATE_CLOCK);
+    bool is_then = matches_time(sim, row->started_ms, start->started_wall_ms, start->started_ms) &&
+                   matches_time(sim, row->ended_ms, start->ended_wall_ms, start->ended_ms);
+    if (!sim_rule_unless(sim, SIM_RULE_ACCURATE, row->status == start->status || start->is_judged, forged) ||
+        !sim_rule_unless(sim, SIM_RULE_ACCURATE, is_then, forged ? forged : clock))
         sim_fail(sim, "%s reports %s as %s from %lld to %lld, but it was %s from %lld to %lld",
                  node->identity->name, row->job, ledger_status_text(row->status), (long long)row->started_ms,
                  (long long)row->ended_ms, ledger_status_text(start->status),
@@ -183,6 +178,7 @@ static void check_fanout(struct sim *sim, const struct sim_node *node, const str
 {
     struct node_id started[SPREAD_COUNT_MAX], ended[SPREAD_COUNT_MAX];
     size_t started_count = 0, ended_count = 0;
+    uint64_t first_ms = UINT64_MAX;
     bool has_attacker = false;
     for (size_t i = 0; i < sim->node_count; i++)
         has_attacker |= sim->nodes[i]->is_malicious;
@@ -191,15 +187,18 @@ static void check_fanout(struct sim *sim, const struct sim_node *node, const str
         if (strcmp(start->job, row->job) != 0 || !hash_equal(&start->cause, &row->cause) ||
             (start->due_ms && start->due_ms != row->due_ms))
             continue;
+        first_ms = MIN_OF(first_ms, start->started_ms);
         if (!node_id_is_among(&start->target, started, started_count))
             started[started_count++] = start->target;
         if (start->status == LEDGER_OK && !node_id_is_among(&start->target, ended, ended_count))
             ended[ended_count++] = start->target;
     }
-    size_t count = parts_of(sim, row->job)->count ? parts_of(sim, row->job)->count
-                   : sim->check->disturbed_ms     ? 1
-                                                  : started_count;
-    if (!sim_rule(sim, SIM_RULE_FANOUT, has_attacker || (ended_count && ended_count >= count)))
+    const size_t shard_count = parts_of(sim, row->job)->count,
+                 count = shard_count ? shard_count : started_count;
+    const bool was_split =
+        !shard_count && ended_count && sim->check->disturbed_ms && sim_check_was_disturbed(sim, first_ms);
+    if (!sim_rule_unless(sim, SIM_RULE_FANOUT, ended_count && ended_count >= count,
+                         has_attacker ? EXEMPT_MALICIOUS : sim_exempt_if(was_split, EXEMPT_FANOUT_DISTURBED)))
         sim_fail(sim, "%s reports %s, due %lld, as ok, but only %zu of %zu tasks succeeded",
                  node->identity->name, row->job, (long long)row->due_ms, ended_count, count);
 }
@@ -260,7 +259,8 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
     sim_log(sim, "  %s: %s %s .. %s (%llu) %s, attempt %u on %s: %s", node->identity->name, row->job, first,
             last, (unsigned long long)row->count, ledger_status_text(row->status), row->attempt, row->node,
             reason_text(row->reason).text);
-    if (!sim_rule(sim, SIM_RULE_INVENTED, mark(sim, node, outcomes, row) || predates_job(sim, row)))
+    if (!sim_rule_unless(sim, SIM_RULE_INVENTED, mark(sim, outcomes, row),
+                         sim_exempt_if(predates_job(sim, row), EXEMPT_INVENTED_CLOCK_BEHIND)))
         sim_fail(sim, "%s reports %llu due times of %s from %s to %s that are not in its schedule",
                  node->identity->name, (unsigned long long)row->count, row->job, first, last);
 }
@@ -323,29 +323,58 @@ static bool have_all_forgotten(const struct sim *sim)
     return have_all;
 }
 
-// Excuses a gap caused by a malicious node (seed 1240001599). After a restart, that node trusts its own
-// forged claim on disk. If a clock jump was undone just before that due time, it then owns the job and skips
-// due times.
-static bool is_hidden_by_forgery(struct sim *sim, const char *name, int64_t due_ms)
+// Returns whether the schedule version has been replaced, and a fault may have kept it from the node until
+// then.
+static bool was_cut_off(const struct sim *sim, const struct sim_node *node, const struct sim_version *version)
 {
-    const int64_t gap_ms = 15000; // claims are never made further ahead
-    for (size_t i = 0; sim->check->is_time_unknown && i < sim->check->forgery_count; i++) {
-        const struct sim_forgery *forgery = &sim->check->forgeries[i];
-        if (strcmp(forgery->occurrence.job, name) == 0 && due_ms < forgery->occurrence.due_ms &&
-            forgery->occurrence.due_ms - due_ms <= gap_ms &&
-            sim->nodes[forgery->node]->up_ms > forgery->at_ms &&
-            sim_check_has_owned_since(sim, name, forgery->node, forgery->at_ms))
-            return true;
-    }
-    return false;
+    const uint64_t since_ms = (uint64_t)MAX_OF(version->since_ms - sim->start_wall_ms, 0);
+    bool has_restarted = false; // this node, or one that had to pass the version on
+    for (size_t i = 0; i < sim->node_count; i++)
+        has_restarted |= sim->nodes[i]->up_ms >= since_ms;
+    return version->until_ms != INT64_MAX &&
+           (has_restarted || node->has_lost_data || sim_check_was_disturbed(sim, since_ms));
 }
 
-// Returns whether a task may still be waiting. In a busy group, every task can time out in turn (seed
-// 1360001704).
-static bool has_waiting_task(struct sim *sim, const char *name, const struct sim_outcome *outcome)
+// Returns whether the runners have recently executed enough runs of the job's group to fill it.
+static bool was_group_full(const struct sim *sim, const char *job)
 {
-    return sim_jobs_find(sim, strchr(name, '/') + 1)->job.group.limit &&
-           outcome->task_claimed_ms + TASK_PAUSE_MS > sim_wall_ms(sim);
+    const struct definition_group *group = &sim_jobs_find(sim, strchr(job, '/') + 1)->job.group;
+    size_t count = 0;
+    for (size_t i = 0; group->limit && i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        const struct definition_group *other = &sim_jobs_find(sim, strchr(start->job, '/') + 1)->job.group;
+        count += (!start->ended_ms || start->ended_ms + TASK_PAUSE_MS > sim->now_ms) && other->limit &&
+                 strcmp(other->name, group->name) == 0;
+    }
+    return group->limit && count >= group->limit;
+}
+
+static enum sim_exemption excuse_open(const struct sim *sim, const char *job,
+                                      const struct sim_outcome *outcome)
+{
+    if (is_running(sim, job, outcome->due_ms))
+        return EXEMPT_OUTCOME_RUNNING;
+    // Each task may wait for the group and time out in turn, so the run advances although nothing starts.
+    if (outcome->task_claimed_ms + TASK_PAUSE_MS > sim_wall_ms(sim) && was_group_full(sim, job))
+        return EXEMPT_OUTCOME_GROUP_FULL;
+    if (outcome->is_unknowable)
+        return EXEMPT_OUTCOME_LEFT_UNHEARD;
+    // A claim on a retired schedule stays open as long as its executor might still run it
+    // (retired_schedules.h).
+    return sim_exempt_if(outcome->is_forged && outcome->due_ms + FORGED_CLAIM_MS > sim_wall_ms(sim),
+                         EXEMPT_OUTCOME_FORGED);
+}
+
+static enum sim_exemption excuse_no_row(const struct sim_node *node, const char *job,
+                                        const struct sim_outcome *outcome)
+{
+    const struct sim *sim = node->sim;
+    if (is_per_node(sim, job) && was_cut_off(sim, node, &sim->jobs->versions[outcome->version]) &&
+        !has_version(sim, node, outcome->version))
+        return EXEMPT_OUTCOME_CUT_OFF;
+    if (sim_outcome_is_forgotten(sim, outcome->due_ms))
+        return EXEMPT_OUTCOME_RESTORED;
+    return sim_exempt_if(have_all_forgotten(sim), EXEMPT_OUTCOME_ALL_LOST_DATA);
 }
 
 static void check_outcomes(struct sim *sim, const struct sim_node *node, const char *name,
@@ -354,27 +383,19 @@ static void check_outcomes(struct sim *sim, const struct sim_node *node, const c
     char due[32];
     for (size_t i = 0; i < outcomes->count; i++) {
         const struct sim_outcome *outcome = &outcomes->items[i];
-        sim_time_text(outcome->due_ms, due);
-        bool is_open = outcome->status == LEDGER_OPEN && !is_running(sim, name, outcome->due_ms) &&
-                       !has_waiting_task(sim, name, outcome) && !outcome->is_unknowable;
-        bool is_judged = outcome->row_count && !is_open;
         if (is_per_node(sim, name) && outcome->due_ms <= sim->start_wall_ms + (int64_t)node->joined_ms &&
             node->joined_ms)
-            continue; // the node had not joined yet
-        if (is_per_node(sim, name) && !outcome->row_count && !has_version(sim, node, outcome->version))
-            continue;
-        if (!outcome->row_count &&
-            (sim_outcome_is_forgotten(sim, outcome->due_ms) || have_all_forgotten(sim) ||
-             is_hidden_by_forgery(sim, name, outcome->due_ms)))
-            continue;
-        // A claim on a retired schedule stays open as long as its executor might still run it
-        // (retired_schedules.h).
-        if (is_open && outcome->is_forged && outcome->due_ms + FORGED_CLAIM_MS > sim_wall_ms(sim))
-            continue;
-        if (!sim_rule(sim, SIM_RULE_OUTCOME, is_judged))
+            continue; // not a due time of this node, which joined later
+        const bool is_open = outcome->status == LEDGER_OPEN;
+        enum sim_exemption exemption = EXEMPT_NONE;
+        if (is_open)
+            exemption =
+                outcome->row_count ? excuse_open(sim, name, outcome) : excuse_no_row(node, name, outcome);
+        sim_time_text(outcome->due_ms, due);
+        if (!sim_rule_unless(sim, SIM_RULE_OUTCOME, !is_open, exemption))
             sim_fail(sim, "%s: %s, due %s, has %s", node->identity->name, name, due,
                      outcome->row_count ? "no outcome yet" : "no row");
-        outcomes->by_status[outcome->status]++;
+        outcomes->by_status[outcome->status] += outcome->row_count && exemption != EXEMPT_OUTCOME_FORGED;
     }
 }
 

@@ -48,7 +48,8 @@ void sim_queue_started(struct sim_node *node, const struct sim_run *run, const s
 // deleted.
 void sim_queue_frozen(struct sim_node *node, const struct sim_run *run)
 {
-    if (!sim_rule(node->sim, SIM_RULE_PINNED, !run->is_pinned || run->forks != node->runner.forks))
+    if (!sim_rule_unless(node->sim, SIM_RULE_PINNED, !run->is_pinned,
+                         sim_exempt_if(run->forks != node->runner.forks, EXEMPT_PINNED_ADOPTED)))
         sim_fail(node->sim, "%s freezes a run that is not preemptible", node->identity->name);
 }
 
@@ -57,7 +58,9 @@ static void check_frozen(struct sim_node *node, const struct sim_run *run)
     const struct run *known = runs_find(&node->core->runs, &run->id);
     bool is_meant = known && (known->entry->state == QUEUE_FROZEN ||
                               node->core->self.now_ms < known->entry->since_ms + SYNC_MS);
-    if (!sim_rule(node->sim, SIM_RULE_THAWED, is_meant || node->sim->now_ms < node->gap_end_ms + SYNC_MS))
+    if (!sim_rule_unless(
+            node->sim, SIM_RULE_THAWED, is_meant,
+            sim_exempt_if(node->sim->now_ms < node->gap_end_ms + SYNC_MS, EXEMPT_THAWED_RESUMING)))
         sim_fail(node->sim, "%s has forgotten a frozen run", node->identity->name);
 }
 

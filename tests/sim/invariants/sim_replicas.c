@@ -10,9 +10,11 @@
 #include <sqlite3.h>
 #include <string.h>
 
+#define ANCIENT_MS (29LL * 24 * 3600 * 1000) // history is kept for 30 days
+
 static const char items_of[] = "SELECT kind, version, trigger, target, first, last, status, incarnation,"
                                " cause, (SELECT substr(envelope, 3, 16) FROM ledger WHERE row = item.ledger)"
-                               " FROM item WHERE job = ?1 AND at < ?2 AND last >= ?3";
+                               " FROM item WHERE job = ?1 AND at < ?2";
 #define SAME_ITEM                                                                                            \
     "SELECT 1 FROM item WHERE job = ?1 AND kind = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5"      \
     " AND status = ?8 AND incarnation = ?9"
@@ -65,12 +67,13 @@ static void check_replica(struct sim *sim, const struct sim_node *node, const ch
     sqlite3_stmt *item = prepare(node, items_of, job);
     sqlite3_stmt *due = prepare(replica, same_due, job), *cause = prepare(replica, same_cause, job);
     sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_REPLICAS_WITHIN_MS);
-    // A clock that was years behind produces due times older than the retained history. Skip them.
-    sqlite3_bind_int64(item, 3, jobs_retention(&node->core->jobs, job).since_ms);
     while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
         bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
-        if (!is_forged(sim, item) &&
-            !sim_rule(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item)))
+        const bool is_ancient = sqlite3_column_int64(item, 5) < sim->start_wall_ms - ANCIENT_MS;
+        const enum sim_exemption exemption = replica->is_malicious || is_forged(sim, item)
+                                                 ? EXEMPT_MALICIOUS
+                                                 : sim_exempt_if(is_ancient, EXEMPT_REPLICATED_ANCIENT);
+        if (!sim_rule_unless(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item), exemption))
             fail_missing(sim, node, job, item, replica->identity->name);
     }
     sqlite3_finalize(item);
@@ -87,7 +90,7 @@ void sim_replicas_check(struct sim *sim, const struct sim_node *node, const char
         const struct sim_node *replica = sim_clone_find(sim, &replicas.nodes[i]);
         if (!replica)
             sim_fail(sim, "%s has a replica that does not exist", job);
-        else if (replica != node && !replica->is_malicious) // a malicious node need not store anything
+        else if (replica != node)
             check_replica(sim, node, job, replica);
     }
 }

@@ -83,3 +83,11 @@ bool sim_rule(struct sim *sim, enum sim_rule rule, bool holds)
         sim->broken_rule = holds ? SIM_RULE_COUNT : rule;
     return holds;
 }
+
+bool sim_rule_unless(struct sim *sim, enum sim_rule rule, bool holds, enum sim_exemption exemption)
+{
+    if (exemption == EXEMPT_NONE)
+        return sim_rule(sim, rule, holds);
+    sim->excused[exemption] += !holds;
+    return true;
+}

@@ -5,7 +5,7 @@
 #ifndef TESTS_SIM_INVARIANTS_SIM_RULE_H
 #define TESTS_SIM_INVARIANTS_SIM_RULE_H
 
-#include "proto/base/base.h"
+#include "tests/sim/invariants/sim_exemption.h"
 
 enum sim_rule {
     SIM_RULE_SIGNED,     // rule 1
@@ -78,5 +78,8 @@ const char *sim_rule_text(enum sim_rule rule);
 struct sim;
 // Counts one check of `rule` and returns `holds`.
 bool sim_rule(struct sim *sim, enum sim_rule rule, bool holds);
+// Like sim_rule(), but returns true unless `exemption` is EXEMPT_NONE. Such a check cannot fail, so it does
+// not count as exercised. If the rule does not hold, counts one use of the exemption.
+bool sim_rule_unless(struct sim *sim, enum sim_rule rule, bool holds, enum sim_exemption exemption);
 
 #endif

@@ -1,7 +1,5 @@
 // random_check.c - the periodic and final invariant checks of a random run.
 #include "crdt/job_table.h"
-#include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -117,44 +115,31 @@ static void check_owners(struct random_run *world, const struct sim_name *name)
 
 // --- outcomes ---
 
-// Checks that no reported outcome has regressed, and takes ownership of `outcomes`. Skipped while a clone is
+// Checks that no reported outcome has regressed, and takes ownership of `outcomes`. Excused while a clone is
 // active and shortly after, because the two machines exchange their runs only once one becomes passive.
 static void check_monotonic(struct random_run *world, struct random_job *entry, struct sim_outcomes *outcomes)
 {
     char due[32];
     const struct sim_check *check = world->sim->check;
-    if (check->cloned_ms && world->sim->now_ms < check->cloned_ms + QUIET_MS) {
-        sim_outcomes_deinit(outcomes);
-        return;
-    }
+    const bool is_cloned = check->cloned_ms && world->sim->now_ms < check->cloned_ms + QUIET_MS;
     for (size_t i = 0; i < entry->reported.count; i++) {
         const struct sim_outcome *before = &entry->reported.items[i];
         for (size_t k = 0; k < outcomes->count; k++) {
             const struct sim_outcome *now = &outcomes->items[k];
-            if (now->due_ms != before->due_ms || now->version != before->version ||
-                sim_outcome_is_forgotten(world->sim, now->due_ms))
+            if (now->due_ms != before->due_ms || now->version != before->version)
                 continue;
             sim_time_text(now->due_ms, due);
-            if (!sim_rule(world->sim, SIM_RULE_MONOTONIC, now->status >= before->status))
+            const enum sim_exemption restored =
+                sim_exempt_if(sim_outcome_is_forgotten(world->sim, now->due_ms), EXEMPT_MONOTONIC_RESTORED);
+            if (!sim_rule_unless(world->sim, SIM_RULE_MONOTONIC, now->status >= before->status,
+                                 is_cloned ? EXEMPT_MONOTONIC_CLONED : restored))
                 sim_fail(world->sim, "%s, due %s, was reported as %s and is now %s", entry->name, due,
                          ledger_status_text(before->status), ledger_status_text(now->status));
         }
     }
-    sim_outcomes_deinit(&entry->reported);
-    entry->reported = *outcomes;
-}
-
-// Returns whether a newly joined node has not yet reached any peer. Such a node reports unknown runs as
-// missed.
-static bool is_isolated(const struct sim_node *node)
-{
-    if (!node->joined_ms || !node->core->fleet.gossip)
-        return node->joined_ms;
-    const struct members *members = gossip_members(node->core->fleet.gossip);
-    for (size_t i = 0; i < members->count; i++)
-        if (!members_is_self(members, members->nodes[i]) && members->nodes[i]->confirmed_ms)
-            return false;
-    return true;
+    sim_outcomes_deinit(is_cloned ? outcomes : &entry->reported);
+    if (!is_cloned)
+        entry->reported = *outcomes;
 }
 
 static void sample_outcomes(struct random_run *world)
@@ -162,7 +147,7 @@ static void sample_outcomes(struct random_run *world)
     struct sim *sim = world->sim;
     struct sim_node *node = random_node(world);
     struct random_job *entry = &world->jobs[sim_random(sim, world->job_count)];
-    if (entry->job.spread == DEFINITION_SPREAD_ALL || !sim_node_is_up(node) || is_isolated(node))
+    if (entry->job.spread == DEFINITION_SPREAD_ALL || !sim_node_is_up(node))
         return;
     struct sim_outcomes outcomes = sim_outcomes_get(sim, node, entry->name, sim_wall_ms(sim));
     if (outcomes.is_complete)

@@ -27,7 +27,7 @@ enum { RULES_NEED_SEEDS = 60 }; // with fewer seeds, an invariant may go unexerc
 
 struct tally {
     uint64_t steps, starts, held_ms;
-    uint64_t rules[SIM_RULE_COUNT], totals[SIM_WORLD_TOTALS_MAX];
+    uint64_t rules[SIM_RULE_COUNT], excused[EXEMPT_COUNT], totals[SIM_WORLD_TOTALS_MAX];
     // Trace hashes of the first pass, indexed by seed - first; 0 if the seed failed or did not run
     uint64_t *traces;
     uint64_t first;
@@ -70,6 +70,8 @@ static void record_result(void *context, uint64_t seed, const struct sim_world_r
     tally->held_ms += result->elapsed_ms;
     for (size_t i = 0; i < SIM_RULE_COUNT; i++)
         tally->rules[i] += result->rules[i];
+    for (size_t i = 0; i < EXEMPT_COUNT; i++)
+        tally->excused[i] += result->excused[i];
     for (size_t i = 0; i < SIM_WORLD_TOTALS_MAX; i++)
         tally->totals[i] += result->totals[i];
     uint64_t *trace = tally->traces ? &tally->traces[seed - tally->first] : NULL;
@@ -138,6 +140,7 @@ static int run_all(struct seed_batch *batch, bool twice)
                voting_total_text((enum voting_total)i));
     if (done >= RULES_NEED_SEEDS)
         idle = count_idle_rules(&tally);
+    sim_exemption_print(tally.excused, done >= RULES_NEED_SEEDS);
     if (idle)
         printf("sim: FAILED: %llu invariants were never exercised\n", (unsigned long long)idle);
     bool passed = !failed && !failed_again && !tally.differing && !idle;

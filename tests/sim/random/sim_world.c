@@ -172,6 +172,7 @@ struct sim_world_result sim_world_result_of(struct sim *sim)
                                       .duplicate_count = sim->check->duplicate_count,
                                       .broken_rule = sim->broken_rule};
     memcpy(result.rules, sim->rules, sizeof result.rules);
+    memcpy(result.excused, sim->excused, sizeof result.excused);
     memcpy(result.failure, sim->failure, sizeof result.failure);
     return result;
 }

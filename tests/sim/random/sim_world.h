@@ -56,7 +56,7 @@ struct sim_world_result {
     uint64_t trace;
     uint64_t step_count;
     uint64_t elapsed_ms; // simulated time
-    uint64_t rules[SIM_RULE_COUNT];
+    uint64_t rules[SIM_RULE_COUNT], excused[EXEMPT_COUNT];
     size_t node_count, job_count, start_count, duplicate_count, fault_count;
     uint64_t totals[SIM_WORLD_TOTALS_MAX]; // further counts, whose meaning depends on the campaign
     unsigned faults;

@@ -4,10 +4,10 @@
 enum { ROW_COUNT_MAX = 5000, FENCES_PER_MS = 64 };
 
 void voting_expect(struct voting_world *world, enum sim_rule rule, const struct voting_job *job,
-                   const struct voting_occurrence *run, bool holds)
+                   const struct voting_occurrence *run, struct voting_verdict verdict)
 {
     struct sim *sim = world->sim;
-    if (!sim_rule(sim, rule, holds))
+    if (!sim_rule_unless(sim, rule, verdict.holds, verdict.exemption))
         sim_fail(sim, "main/%s@%lld (%s, %s) breaks the rule: %s", job->options.name,
                  (long long)(run->date_ms - sim->start_wall_ms), run->started_ms ? "started" : "not started",
                  ledger_status_text(run->status), sim_rule_text(rule));
@@ -66,7 +66,8 @@ static void read_starts(struct voting_world *world, const struct voting_job *job
         run->ended_ms = MAX_OF(run->ended_ms, sim->start_wall_ms + (int64_t)start->ended_ms);
         if (job->options.guarantee == DEFINITION_AT_MOST_ONCE)
             voting_expect(world, SIM_RULE_FENCE, job, run,
-                          start->fence == run->date_ms * FENCES_PER_MS + start->attempt);
+                          (struct voting_verdict){.holds = start->fence ==
+                                                           run->date_ms * FENCES_PER_MS + start->attempt});
     }
 }
 
@@ -90,21 +91,24 @@ static bool has_succeeded(const struct sim *sim, const struct voting_occurrence 
 
 // An operator repeats a run that is listed as not run, so that must be true. Only a restore may erase
 // records, except that a fleet that has lost the time may record a missed run under a date far ahead.
-static bool is_outcome_true(const struct voting_world *world, const struct voting_occurrence *run)
+static struct voting_verdict judge_outcome(const struct voting_world *world,
+                                           const struct voting_occurrence *run)
 {
     if (run->status == LEDGER_OK)
-        return has_succeeded(world->sim, run);
-    if (run->status > LEDGER_LOST)
-        return run->task_status || (run->started_ms && !has_succeeded(world->sim, run)) ||
-               voting_was_restored(world, nodes_of(world->sim, run), run->date_ms);
-    const unsigned informed = run->origin | run->executors;
+        return (struct voting_verdict){.holds = has_succeeded(world->sim, run)};
     if (run->status == LEDGER_OPEN && world->was_time_lost && !run->ballot_ms &&
         run->ready_ms < world->far_clock_repaired_ms)
-        return true;
+        return (struct voting_verdict){false, EXEMPT_VOTING_CLOCK};
+    unsigned informed = nodes_of(world->sim, run);
+    bool holds = false;
     if (run->status == LEDGER_OPEN)
-        return voting_was_restored(world, informed ? informed : world->all, run->date_ms);
-    return MAX_OF(run->status, run->task_status) >= LEDGER_LOST || !run->started_ms ||
-           voting_was_restored(world, nodes_of(world->sim, run), run->date_ms);
+        informed = (run->origin | run->executors) ? run->origin | run->executors : world->all;
+    else if (run->status > LEDGER_LOST)
+        holds = run->task_status || (run->started_ms && !has_succeeded(world->sim, run));
+    else
+        holds = MAX_OF(run->status, run->task_status) >= LEDGER_LOST || !run->started_ms;
+    return (struct voting_verdict){
+        holds, sim_exempt_if(voting_was_restored(world, informed, run->date_ms), EXEMPT_VOTING_RESTORED)};
 }
 
 static void check_run(struct voting_world *world, const struct voting_job *job,
@@ -117,11 +121,13 @@ static void check_run(struct voting_world *world, const struct voting_job *job,
     totals[VOTING_BLOCKED] += run->status == LEDGER_BLOCKED;
     totals[VOTING_LOST] += run->status == LEDGER_LOST;
     totals[VOTING_LOST_UNSTARTED] += run->status == LEDGER_LOST && !run->started_ms;
-    if (run->started_ms && !world->vote_limit) // a full store may replace a new vote with its mark at once
-        voting_expect(world, SIM_RULE_DURABLE, job, run, !run->lacked_votes);
+    if (run->started_ms)
+        voting_expect(world, SIM_RULE_DURABLE, job, run,
+                      (struct voting_verdict){!run->lacked_votes,
+                                              sim_exempt_if(world->vote_limit, EXEMPT_DURABLE_STORE_FULL)});
     if (run->ready_ms)
         voting_check_liveness(world, job, run);
-    voting_expect(world, SIM_RULE_RECORDED, job, run, is_outcome_true(world, run));
+    voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, run));
 }
 
 void voting_check(struct voting_world *world)

@@ -172,7 +172,7 @@ static bool must_be_prompt(const struct voting_world *world, const struct voting
         const unsigned nodes = network.linked[i];
         if (nodes & job->nodes && !(run->origin & ~nodes) && is_partition(&network, nodes) &&
             has_majority(world, nodes, from_ms, until_ms))
-            return !is_paused(world, &network, job) && !was_busy(job, run);
+            return !is_paused(world, &network, job);
     }
     return false;
 }
@@ -202,29 +202,31 @@ static bool must_be_elected(const struct voting_world *world, const struct votin
            has_majority(world, network.linked[__builtin_ctz(run->executors)], from_ms, until_ms);
 }
 
-static bool must_catch_up(const struct voting_world *world, const struct voting_job *job,
-                          const struct voting_occurrence *run)
+static enum sim_exemption excuse_catch_up(const struct voting_world *world, const struct voting_job *job,
+                                          const struct voting_occurrence *run)
 {
-    const bool may_wait = job->trigger == BY_EVENT ||
-                          (job->trigger <= BY_ONE_TIME && job->options.catch_up == DEFINITION_CATCH_UP_ALL);
     const bool may_be_too_old =
         world->vote_limit ||
         (world->list_count > 1 && world->lists[world->list_count - 1].settled_ms > run->date_ms);
-    if (!may_wait || voting_was_restored(world, run->origin, run->date_ms))
-        return false;
-    if (run->status == LEDGER_SKIPPED || (run->was_too_old && may_be_too_old))
-        return false;
-    if (run->status == LEDGER_MISSED && MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
-        return false;
+    if (voting_was_restored(world, run->origin, run->date_ms))
+        return EXEMPT_VOTING_RESTORED;
+    if (run->was_too_old && may_be_too_old)
+        return EXEMPT_VOTING_TOO_OLD;
+    if ((run->status == LEDGER_MISSED || run->status == LEDGER_SKIPPED) &&
+        MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
+        return EXEMPT_VOTING_CHANGED;
+    if (run->status == LEDGER_SKIPPED)
+        return EXEMPT_VOTING_SKIPPED;
     if ((run->status == LEDGER_MISSED || run->was_too_old) &&
         run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
-        return false;
+        return EXEMPT_VOTING_CLOCK;
     if ((run->status == LEDGER_BLOCKED || run->status == LEDGER_DENIED) &&
         run->date_ms < world->far_clock_repaired_ms + VOTING_SETTLE_MS)
-        return false;
+        return EXEMPT_VOTING_CLOCK;
     const int64_t from_ms = run->vote_ms - VOTING_SETTLE_MS, until_ms = run->vote_ms + ROUND_MS;
-    return !run->vote_ms ||
-           (was_calm(world, from_ms, until_ms) && has_majority(world, world->all, from_ms, until_ms));
+    return sim_exempt_if(run->vote_ms && !(was_calm(world, from_ms, until_ms) &&
+                                           has_majority(world, world->all, from_ms, until_ms)),
+                         EXEMPT_VOTING_INTERRUPTED);
 }
 
 static bool is_quarantined(const struct voting_job *job, const struct voting_occurrence *run)
@@ -235,19 +237,37 @@ static bool is_quarantined(const struct voting_job *job, const struct voting_occ
     return has_lost && (run->reason == REASON_QUARANTINED || run->reason == REASON_QUARANTINED_ON_NODE);
 }
 
+// Returns an exemption from all three rules.
+static enum sim_exemption excuse_start(const struct voting_world *world, const struct voting_job *job,
+                                       const struct voting_occurrence *run)
+{
+    uint64_t stop_count = 0;
+    for (size_t i = 0; i < world->sim->node_count; i++)
+        stop_count += world->sim->nodes[i]->runner.number / 2;
+    if (run->is_rescheduled)
+        return EXEMPT_VOTING_CHANGED;
+    if (world->was_time_lost && run->status == LEDGER_MISSED)
+        return EXEMPT_VOTING_CLOCK;
+    return sim_exempt_if(stop_count >= 2 && is_quarantined(job, run), EXEMPT_MISSED_POISON);
+}
+
 void voting_check_liveness(struct voting_world *world, const struct voting_job *job,
                            const struct voting_occurrence *run)
 {
-    if (run->is_rescheduled || (world->was_time_lost && run->status == LEDGER_MISSED) ||
-        is_quarantined(job, run))
-        return;
-    const bool is_prompt = must_be_prompt(world, job, run), is_elected = must_be_elected(world, job, run),
-               catches_up = must_catch_up(world, job, run);
-    world->totals[VOTING_DEMANDED] += is_prompt || is_elected || catches_up;
+    const bool may_wait = job->trigger == BY_EVENT ||
+                          (job->trigger <= BY_ONE_TIME && job->options.catch_up == DEFINITION_CATCH_UP_ALL);
+    const bool is_prompt = must_be_prompt(world, job, run), is_elected = must_be_elected(world, job, run);
+    const enum sim_exemption any = excuse_start(world, job, run);
+    const enum sim_exemption late =
+        any ? any : sim_exempt_if(is_prompt && was_busy(job, run), EXEMPT_MISSED_BUSY);
+    const enum sim_exemption never = any || !may_wait ? any : excuse_catch_up(world, job, run);
+    world->totals[VOTING_DEMANDED] += (is_prompt && !late) || (is_elected && !any) || (may_wait && !never);
     if (is_prompt)
-        voting_expect(world, SIM_RULE_PROMPT, job, run, was_prompt(world->sim, job, run));
+        voting_expect(world, SIM_RULE_PROMPT, job, run,
+                      (struct voting_verdict){was_prompt(world->sim, job, run), late});
     if (is_elected)
-        voting_expect(world, SIM_RULE_ELECTED, job, run, run->started_ms != 0);
-    if (catches_up)
-        voting_expect(world, SIM_RULE_CAUGHT_UP, job, run, run->started_ms != 0);
+        voting_expect(world, SIM_RULE_ELECTED, job, run, (struct voting_verdict){run->started_ms != 0, any});
+    if (may_wait)
+        voting_expect(world, SIM_RULE_CAUGHT_UP, job, run,
+                      (struct voting_verdict){run->started_ms != 0, never});
 }

@@ -193,8 +193,9 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
         return;
     const bool is_retry = earlier && earlier->status == LEDGER_FAILED && earlier->attempt < start->attempt &&
                           start->attempt <= 1 + job->options.retry_times;
-    voting_expect(world, SIM_RULE_ONCE, job, run,
-                  run->shard_count == start->task.count && (!earlier || is_retry));
+    voting_expect(
+        world, SIM_RULE_ONCE, job, run,
+        (struct voting_verdict){.holds = run->shard_count == start->task.count && (!earlier || is_retry)});
     run->lacked_votes |= !has_durable_majority(world, node, started);
     world->totals[VOTING_STARTS]++;
     note_moment(world, AT_START, node);

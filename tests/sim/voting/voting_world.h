@@ -132,9 +132,13 @@ void voting_check_liveness(struct voting_world *world, const struct voting_job *
                            const struct voting_occurrence *run);
 
 // voting_check.c
-// Fails the simulation with a description of the run, unless the rule holds.
+struct voting_verdict {
+    bool holds;
+    enum sim_exemption exemption;
+};
+// Fails the simulation with a description of the run, unless the rule holds or is excused.
 void voting_expect(struct voting_world *world, enum sim_rule rule, const struct voting_job *job,
-                   const struct voting_occurrence *run, bool holds);
+                   const struct voting_occurrence *run, struct voting_verdict verdict);
 void voting_check(struct voting_world *world);
 
 #endif

@@ -89,6 +89,7 @@ void scenario_end(struct sim *sim)
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i]->core)
             check_refusals(sim, sim->nodes[i]->core);
+    sim_exemption_print(sim->excused, false);
     char failure[sizeof sim->failure];
     memcpy(failure, sim->failure, sizeof failure);
     sim_free(sim);

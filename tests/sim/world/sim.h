@@ -50,7 +50,7 @@ struct sim {
     uint64_t trace;           // hash of all events and effects of all cores
     uint64_t step_count;      // number of core_step calls
     uint64_t signature_count; // membership signatures verified by all cores
-    uint64_t rules[SIM_RULE_COUNT];
+    uint64_t rules[SIM_RULE_COUNT], excused[EXEMPT_COUNT];
     enum sim_rule broken_rule; // the rule behind `failure`, or SIM_RULE_COUNT
     bool ignores_wording;      // the text of notices is left out of the trace
     bool is_loud;              // log events to stderr

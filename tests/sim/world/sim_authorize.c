@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+enum { RULE_DUE = 4 };
+
 static void create_files(struct sim_runner *runner)
 {
     const struct sim_fleet *fleet = runner->node->sim->fleet;
@@ -88,6 +90,16 @@ void sim_authorize_record(struct sim_runner *runner, const struct frame *frame)
     sim_authorize_parked(runner, &answer);
 }
 
+static bool was_valid_when_sent(const struct check *denied)
+{
+    if (denied->rule != RULE_DUE)
+        return false;
+    struct check_context then = *denied->context;
+    then.wall_ms -= (int64_t)((then.boottime_ns - denied->start->sent_boottime_ns) / 1000000);
+    CLEANUP(check_deinit) struct check check = {0};
+    return check_start(&check, &then, denied->start) == 0;
+}
+
 static void deny(struct sim_runner *runner, const struct check *check)
 {
     struct frame denied = {
@@ -95,7 +107,7 @@ static void deny(struct sim_runner *runner, const struct check *check)
     reason_copy(denied.reason, sizeof denied.reason, check->reason.packed);
     runner->denied[check->rule]++;
     if (check->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
-        sim_check_denied(runner->node->sim, runner->node, &denied);
+        sim_check_denied(runner->node->sim, runner->node, &denied, was_valid_when_sent(check));
     else
         runner->real->tokens += 1000;
     sim_runner_send(runner, &denied);

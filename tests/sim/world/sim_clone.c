@@ -60,7 +60,8 @@ void sim_clone_stepped(struct sim_node *node)
         return;
     }
     bool has_restarted = node->passive_ms && node->passive_process != node->process;
-    if (!sim_rule(sim, SIM_RULE_PASSIVE, !has_restarted || !remembers(node)))
+    if (!sim_rule_unless(sim, SIM_RULE_PASSIVE, !has_restarted,
+                         sim_exempt_if(!remembers(node), EXEMPT_PASSIVE_NOT_STORED)))
         sim_fail(sim, "machine %zu was a passive clone of %s, but restarted as the active node",
                  node->index + 1, node->identity->name);
     node->passive_ms = 0;

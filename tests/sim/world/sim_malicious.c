@@ -88,9 +88,6 @@ void sim_malicious_claim(struct sim_node *attacker, const struct sim_node *to,
     if (node_id_is_zero(&made.epoch.node))
         made.epoch.node = attacker->identity->id;
     memset(&made.definition, 1, sizeof made.definition);
-    struct sim_check *check = attacker->sim->check;
-    *APPEND(check->forgeries, check->forgery_count, check->forgery_capacity) =
-        (struct sim_forgery){made.occurrence, attacker->index, attacker->sim->now_ms};
     ledger_claims_encode(&made, 1, &body);
     send_record(attacker, to, ENVELOPE_CLAIM, &body);
 }

@@ -126,6 +126,16 @@ static void restart_network(struct sim *sim, void *context, uint64_t number)
     sim_node_kill_network(node);
 }
 
+static void note_leaving(struct sim_node *node)
+{
+    const struct sim *sim = node->sim;
+    node->has_left = true;
+    node->left_heard_by = 0;
+    for (size_t i = 0; i < MIN_OF(sim->node_count, (size_t)64); i++)
+        node->left_heard_by |=
+            (uint64_t)(sim_node_is_up(sim->nodes[i]) && sim_net_can_dial(sim, node->index, i)) << i;
+}
+
 static void perform(struct sim_node *node, const struct effect *effect)
 {
     struct sim *sim = node->sim;
@@ -169,7 +179,7 @@ static void perform(struct sim_node *node, const struct effect *effect)
         sim_log(sim, "%s: %s", node->identity->name, effect->is.notice.text);
         return;
     case EFFECT_EXIT:
-        node->has_left = true;
+        note_leaving(node);
         return;
     case EFFECT_RESTART:
         sim_after(sim, RESTART_MS, restart_network, node, node->process);

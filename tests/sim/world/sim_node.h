@@ -55,14 +55,14 @@ struct sim_node {
     bool is_stopped;
     uint64_t stopped_ms;
     bool is_starved;
-    uint64_t starvation;   // incremented to cancel the scheduled stops
-    uint64_t gap_ms;       // length of a pause, to report with the next event
-    uint64_t gap_end_ms;   // true time at which the last long pause ended
-    int64_t asked_ms;      // wall time of the last start request to the runner
-    uint64_t clock_set_ms; // true time until which the runner may see requests from before a clock step
-    bool has_lost_data;    // the disk lost records that the runner may still know
-    bool has_left;         // the core emitted EFFECT_EXIT
-    bool is_malicious;     // has sent forged messages (sim_malicious.h)
+    uint64_t starvation;    // incremented to cancel the scheduled stops
+    uint64_t gap_ms;        // length of a pause, to report with the next event
+    uint64_t gap_end_ms;    // true time at which the last long pause ended
+    uint64_t clock_set_ms;  // true time until which the runner may see requests from before a clock step
+    bool has_lost_data;     // the disk lost records that the runner may still know
+    bool has_left;          // the core emitted EFFECT_EXIT
+    uint64_t left_heard_by; // bit set of the running nodes that it could reach then
+    bool is_malicious;      // has sent forged messages (sim_malicious.h)
     struct sim_delivery *held_first, *held_last; // owned; events that arrived while stopped
     size_t held_count;
     uint64_t wake, wake_ms; // sequence number and true time of the current timer

@@ -1,0 +1,60 @@
+#include "tests/sim/invariants/sim_exemption.h"
+
+#include <stdio.h>
+
+static const char *const TEXTS[EXEMPT_COUNT] = {
+    [EXEMPT_DUE_CLOCK_OFF] = "start at no due time: the node's clock is far off or was just set",
+    [EXEMPT_DENIED_EDITED] = "denial: the operator has replaced or deleted the definition",
+    [EXEMPT_DENIED_IN_TRANSIT] = "denial: the start was valid when it was sent",
+    [EXEMPT_DENIED_CLOCK_OFF] = "denial: the node's clock is far off or was just set",
+    [EXEMPT_DENIED_LOST_DATA] = "denial: the node's database has lost records",
+    [EXEMPT_DENIED_TIME_UNKNOWN] = "denial: most clocks of the fleet may be wrong",
+    [EXEMPT_ATTEMPT_LOST] = "same attempt twice: the first died with its runner",
+    [EXEMPT_ATTEMPT_FLEET_TIME] = "same attempt twice: wrong clock, and the database has lost records",
+    [EXEMPT_DUPLICATE_EARLY] = "duplicate: a clock that was ahead started the first run",
+    [EXEMPT_DUPLICATE_SEEMED_DEAD] = "duplicate: the first node's network process was down for 2 s",
+    [EXEMPT_DUPLICATE_END_UNKNOWN] = "duplicate: a crash kept the first result from arriving",
+    [EXEMPT_DUPLICATE_DISTURBED] =
+        "duplicate: a partition, stall or clock step since 60 s before the first run",
+    [EXEMPT_DUPLICATE_CLONED] = "duplicate: two machines acted as one node",
+    [EXEMPT_DUPLICATE_LOST_DATA] = "duplicate: the record of the first run was lost with a disk",
+    [EXEMPT_DUPLICATE_PACKET_LOSS] = "duplicate: the network loses datagrams",
+    [EXEMPT_OUTCOME_RUNNING] = "no outcome: the run, or one that it queues behind, is in progress",
+    [EXEMPT_OUTCOME_GROUP_FULL] = "no outcome: its tasks wait for a concurrency group that is full",
+    [EXEMPT_OUTCOME_LEFT_UNHEARD] = "no outcome: a node that may have run it left the fleet while cut off",
+    [EXEMPT_OUTCOME_FORGED] = "no outcome: a malicious node has claimed it recently",
+    [EXEMPT_OUTCOME_CUT_OFF] = "no outcome: the schedule was replaced before it could reach the node",
+    [EXEMPT_OUTCOME_RESTORED] = "no outcome: a disk was restored to an earlier state",
+    [EXEMPT_OUTCOME_ALL_LOST_DATA] = "no outcome: every node has lost records",
+    [EXEMPT_INVENTED_CLOCK_BEHIND] = "due time before the job existed: most clocks may be wrong",
+    [EXEMPT_ACCURATE_CLOCK] = "wrong start or end time: a clock was wrong",
+    [EXEMPT_MALICIOUS] = "false or unreplicated record: a node is malicious",
+    [EXEMPT_FANOUT_DISTURBED] = "rollout ok despite an unsuccessful task: owners may have been separated",
+    [EXEMPT_MONOTONIC_RESTORED] = "outcome regressed: a disk was restored to an earlier state",
+    [EXEMPT_MONOTONIC_CLONED] = "outcome regressed: two machines acted as one node",
+    [EXEMPT_REPLICATED_ANCIENT] = "record not replicated: a wrong clock dated it before the simulation",
+    [EXEMPT_GROUP_SPLIT] = "group over its limit: a running node counted as dead, or was cloned",
+    [EXEMPT_PINNED_ADOPTED] = "unpreemptible run frozen: an earlier network process started it",
+    [EXEMPT_THAWED_RESUMING] = "frozen run forgotten: the node has just resumed",
+    [EXEMPT_PASSIVE_NOT_STORED] = "passive clone active again: its disk could not keep that state",
+    [EXEMPT_MISSED_BUSY] = "run missed: the job's previous run was alive",
+    [EXEMPT_MISSED_POISON] = "run missed: two runs of the job died with their nodes",
+    [EXEMPT_MISSED_REPORT_ONLY] = "run missed: the job only reports lost runs",
+    [EXEMPT_REPORTED_PAUSED] = "status silent: the job was paused",
+    [EXEMPT_REPORTED_RECOVERED] = "status silent: a later run has succeeded",
+    [EXEMPT_HEALTHY_DEAD_BRANCH] = "status names a join: one branch does not run where the file changed",
+    [EXEMPT_DURABLE_STORE_FULL] = "vote not on disk: a full store replaced it with its low-water mark",
+    [EXEMPT_VOTING_RESTORED] = "at-most-once run not started or misreported: a disk was restored",
+    [EXEMPT_VOTING_CLOCK] = "at-most-once run not started or not recorded: clocks were wrong",
+    [EXEMPT_VOTING_CHANGED] = "at-most-once run not started: the job was paused or rescheduled",
+    [EXEMPT_VOTING_SKIPPED] = "at-most-once run not caught up: it is recorded as skipped",
+    [EXEMPT_VOTING_TOO_OLD] = "at-most-once run not caught up: a seal or a full store expired it",
+    [EXEMPT_VOTING_INTERRUPTED] = "at-most-once run not caught up: its votes were cast amid a fault",
+};
+
+void sim_exemption_print(const uint64_t counts[EXEMPT_COUNT], bool includes_unused)
+{
+    for (size_t i = EXEMPT_NONE + 1; i < EXEMPT_COUNT; i++)
+        if (counts[i] || includes_unused)
+            printf("sim: %12llu excused: %s\n", (unsigned long long)counts[i], TEXTS[i]);
+}
