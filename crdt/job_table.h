@@ -26,7 +26,7 @@ struct table_run_request {
     struct arena arena;
 };
 
-enum { TABLE_PRUNE_COUNT = 512 };
+enum { TABLE_PRUNE_COUNT = BOUND(512, 2) };
 
 struct table {
     struct tree records;         // struct table_record, by record id

@@ -6,7 +6,7 @@
 
 #include "proto/record/ledger_records.h"
 
-enum { RECEIPTS_COUNT_MAX = 1024 }; // per job; the oldest is dropped first
+enum { RECEIPTS_COUNT_MAX = BOUND(1024, 4) }; // per job; the oldest is dropped first
 
 struct receipts; // opaque; NULL is the empty set
 

@@ -13,7 +13,7 @@
 
 #include "node/ledger/history_display_rows.h"
 
-enum { HISTORY_PAGE_BUCKETS = 64 };
+enum { HISTORY_PAGE_BUCKETS = BOUND(64, 2) };
 
 struct history_page_end { // the last due time of a record
     int64_t at_ms;

@@ -16,7 +16,7 @@
 struct ledger_segment;
 struct output_chain_link;
 
-enum { OUTPUT_CHAIN_PAGE_COUNT = 64 }; // segments that are requested from each node at a time
+enum { OUTPUT_CHAIN_PAGE_COUNT = BOUND(64, 2) }; // segments that are requested from each node at a time
 
 struct output_chain {                // a zeroed struct is at the start of the output
     struct output_chain_link *links; // owned; the segments of the current page, sorted by index

@@ -18,8 +18,17 @@
 #error "assertions must stay enabled in every build: compile without -DNDEBUG"
 #endif
 
-#define WARN_UNUSED                         __attribute__((warn_unused_result))
-#define PRINTF_LIKE(text, first)            __attribute__((format(printf, text, first)))
+#define WARN_UNUSED              __attribute__((warn_unused_result))
+#define PRINTF_LIKE(text, first) __attribute__((format(printf, text, first)))
+// An internal bound: the size of a cache, list, page or batch, or the depth of a search. Never part of a
+// format. `tools/sim --tiny` builds with the second value, so that small scenarios reach what happens at the
+// bound.
+#ifdef KATYDID_TINY
+#define BOUND(normal, tiny) (tiny)
+#else
+#define BOUND(normal, tiny) (normal)
+#endif
+
 #define COUNT_OF(array)                     (sizeof(array) / sizeof((array)[0]))
 #define MIN_OF(a, b)                        ((a) < (b) ? (a) : (b))
 #define MAX_OF(a, b)                        ((a) > (b) ? (a) : (b))

@@ -110,3 +110,12 @@ add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted
 target_link_libraries(sim_planted PRIVATE random_runs)
 target_link_options(sim_planted PRIVATE ${planted})
 katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel 2)
+
+# The random scenarios with tiny internal bounds (BOUND in proto/base/base.h). These change the size of structs, so the
+# code that uses them is compiled again; the rest comes from the libraries.
+set(bounded crdt node/ledger node/core node/io/store node/runner/authorize node/runner/trust)
+list(TRANSFORM bounded REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
+file(GLOB_RECURSE bounded_sources CONFIGURE_DEPENDS ${bounded})
+add_executable(sim_tiny EXCLUDE_FROM_ALL random/seeds.c ${sim_sources} ${bounded_sources})
+target_compile_definitions(sim_tiny PRIVATE KATYDID_TINY)
+target_link_libraries(sim_tiny PRIVATE random_runs)

@@ -12,13 +12,15 @@
 #ifndef NODE_CORE_ALERTS_ALERT_TRIGGER_H
 #define NODE_CORE_ALERTS_ALERT_TRIGGER_H
 
+#include "proto/base/base.h"
+
 #include <stdint.h>
 
 struct job;
 struct schedule;
 
 // Maximum alerts that one channel sends concurrently; further ones wait
-enum { ALERT_TRIGGER_IN_FLIGHT_MAX = 32 };
+enum { ALERT_TRIGGER_IN_FLIGHT_MAX = BOUND(32, 2) };
 
 // If at least this many jobs missed runs in one outage of a node, the channel gets one alert about the node
 enum { ALERT_TRIGGER_GROUP_MIN = 4 };

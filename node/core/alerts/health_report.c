@@ -27,13 +27,13 @@
 #include <stdio.h>
 
 enum {
-    READ_COUNT = 16, // number of recent due times read from disk to determine a job's health
+    READ_COUNT = BOUND(16, 4), // number of recent due times read from disk to determine a job's health
     // Number of recent failures to read from disk per job. One is not enough, because the latest failure does
     // not count if it will be retried.
     RECALL_COUNT = 4,
-    READ_CHANNEL_COUNT = 2048, // number of past alerts read from disk per alert channel
-    DATAGRAM_COUNT_MAX = 32,   // reports per batch that are also sent by datagram
-    CHECK_INTERVAL_S = 4,      // how often a job is checked while no new failure has arrived
+    READ_CHANNEL_COUNT = BOUND(2048, 4), // number of past alerts read from disk per alert channel
+    DATAGRAM_COUNT_MAX = BOUND(32, 2),   // reports per batch that are also sent by datagram
+    CHECK_INTERVAL_S = 4,                // how often a job is checked while no new failure has arrived
     MISSED_WAIT_S = 10, // delay before reporting a missed run, so that a catch-up run can clear it first
     // Delay before reporting a failure that arrived as part of older history, because a later success may
     // follow

@@ -14,7 +14,7 @@ enum {
     HEALTH_REPEAT_MS = 60 * 1000,
     HEALTH_KEEP_MS = 150 * 1000,
     HEALTH_REPORT_COUNT_MAX = 48 * 1024, // up to three nodes report on a job
-    HEALTH_QUERY_COUNT_MAX = 128,
+    HEALTH_QUERY_COUNT_MAX = BOUND(128, 2),
 };
 
 struct health_report {

@@ -20,7 +20,7 @@
 
 #include <string.h>
 
-enum { BLACKOUT_COUNT_MAX = 16 }; // blackouts passed over when searching for a due time
+enum { BLACKOUT_COUNT_MAX = BOUND(16, 2) }; // blackouts passed over when searching for a due time
 
 struct search {
     const struct schedule *schedule;

@@ -17,7 +17,7 @@ enum {
     ANSWER_LOGS_POLL_MS = 1000,
     // A run's result follows its end within seconds. This is how often a follower looks for it.
     ANSWER_LOGS_RESULT_POLLS = 5,
-    ANSWER_LOGS_NODE_SEARCH = 200, // due times that are searched for the last run on a given node
+    ANSWER_LOGS_NODE_SEARCH = BOUND(200, 2), // due times that are searched for the last run on a given node
 };
 
 void api_logs_more(struct api *api, struct answer *answer)

@@ -19,11 +19,11 @@
 #include <string.h>
 
 enum {
-    STEP_QUERY_COUNT = 4,    // nodes queried per event-loop step; each query may open a connection
-    STEP_REPLY_COUNT = 128,  // rows per step when listing jobs and unresponsive nodes
-    RETRY_MS = 10,           // retry delay for a node that is waiting for its disk
-    TIMEOUT_MS = 8000,       // overall timeout; Prometheus gives up after 10 s
-    SKEW_MAX_MS = 60 * 1000, // tolerated skew between trusted clocks
+    STEP_QUERY_COUNT = BOUND(4, 1),   // nodes queried per event-loop step; each query may open a connection
+    STEP_REPLY_COUNT = BOUND(128, 2), // rows per step when listing jobs and unresponsive nodes
+    RETRY_MS = 10,                    // retry delay for a node that is waiting for its disk
+    TIMEOUT_MS = 8000,                // overall timeout; Prometheus gives up after 10 s
+    SKEW_MAX_MS = 60 * 1000,          // tolerated skew between trusted clocks
 };
 
 static bool is_self(const struct api *api, const struct node_id *id)

@@ -39,9 +39,9 @@ enum {
     // one node thus costs its own queries only.
     PEER_SHARE = 8,
     // The number of tasks that are read per job: this many per node, within bounds
-    TASKS_PER_NODE = 16,
-    TASK_COUNT_MIN = 128,
-    TASK_COUNT_MAX = 1000,
+    TASKS_PER_NODE = BOUND(16, 2),
+    TASK_COUNT_MIN = BOUND(128, 2),
+    TASK_COUNT_MAX = BOUND(1000, 8),
 };
 
 // Returns true if this node has started, woken up or regained contact with peers since the last pass began.

@@ -18,7 +18,7 @@ enum {
     // To find due times that ran more than once, at least this many due times are fetched and examined here.
     // The queried nodes cannot do the filtering, because each may know of only one of the runs. The runs of
     // one node are found in the same way.
-    DUPLICATE_SEARCH_MIN = 2000,
+    DUPLICATE_SEARCH_MIN = BOUND(2000, 2),
     OFFLINE_SEARCH_MS = 2000, // time limit for finding the runs that lack only an offline node
     // Time limits for looking up the last runs of one job listing, for healthy and for unhealthy jobs
     LAST_RUN_HEALTHY_MS = 1500,

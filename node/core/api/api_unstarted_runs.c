@@ -41,7 +41,7 @@ enum {
     GRACE_MS = 20 * 1000,
     SYNC_MS = 15 * 1000,   // time for events and requests to reach a node after its return
     CLOSE_MS = 300 * 1000, // causes that expired longer ago, for example before a restart, are not examined
-    ROW_COUNT_MAX = 1000,
+    ROW_COUNT_MAX = BOUND(1000, 4),
 };
 
 struct expired {

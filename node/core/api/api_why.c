@@ -530,7 +530,7 @@ static const struct history_item *choose_task(const struct api *api, const struc
     return chosen;
 }
 
-enum { LATER_RUN_COUNT = 200 };
+enum { LATER_RUN_COUNT = BOUND(200, 2) };
 
 // Queries the runs after the requested time, once, because a run that was triggered then may have been
 // recorded later. Returns false if there is nothing to query.

@@ -15,12 +15,12 @@
 #include <stdlib.h>
 
 enum {
-    WINDOW_RECORD_COUNT_MAX = 200, // records requested from each node per page
+    WINDOW_RECORD_COUNT_MAX = BOUND(200, 8), // records requested from each node per page
     // Record limit used if a single millisecond has more records than a normal page
     WINDOW_RAISED_LIMIT = 10000,
     WINDOW_GROWTH = 8,
-    WINDOW_STEP_COUNT = 128, // due times sorted or sent in one step
-    WINDOW_LINE_COUNT_MAX = 500,
+    WINDOW_STEP_COUNT = BOUND(128, 2), // due times sorted or sent in one step
+    WINDOW_LINE_COUNT_MAX = BOUND(500, 8),
 };
 
 static void query_page(struct api *api, struct answer *answer, struct history_page *page)

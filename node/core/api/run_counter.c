@@ -17,10 +17,10 @@
 #define CLIENT (UINT64_MAX / 2 + 4) // next to that of api_unstarted_runs.c
 
 enum {
-    PAGE_RUN_COUNT = 64,
+    PAGE_RUN_COUNT = BOUND(64, 4),
     PAGE_RUN_COUNT_MIN = 4,
     PAGE_RUN_COUNT_MAX = 8192, // reached only if thousands of runs share a millisecond
-    PAGE_TASK_COUNT = 2048,
+    PAGE_TASK_COUNT = BOUND(2048, 8),
     PROGRESS_MS = QUERY_TIMEOUT_MS / 4, // a count that takes longer tells the requester to keep waiting
 };
 

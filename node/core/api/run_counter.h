@@ -14,8 +14,8 @@ struct api;
 struct event_row;
 
 enum {
-    RUN_COUNTER_JOB_COUNT_MAX = 256, // jobs in one query; their names fit in one message
-    RUN_COUNTER_MS = 5000,           // after this, the remaining jobs are reported as not counted
+    RUN_COUNTER_JOB_COUNT_MAX = BOUND(256, 2), // jobs in one query; their names fit in one message
+    RUN_COUNTER_MS = 5000,                     // after this, the remaining jobs are reported as not counted
     RUN_COUNTER_OF_NODE_MAX = 4, // concurrent queries per peer; a further one has none of its jobs counted
 };
 

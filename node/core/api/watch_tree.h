@@ -12,7 +12,7 @@
 struct api;
 
 enum {
-    WATCH_TREE_DIRECT_COUNT = 64,
+    WATCH_TREE_DIRECT_COUNT = BOUND(64, 2),
     WATCH_TREE_REBUILD_MS = 2000, // changes of members within this time are handled together
 };
 

@@ -24,10 +24,10 @@ enum {
     // The cached list of nodes is rebuilt at least this often, because it can change without any event
     GROUPS_VIEW_MS = 1000,
     // Maximum unanswered queries to other nodes per concurrency group; each may need its own connection
-    GROUPS_OPEN_MAX = 16,
+    GROUPS_OPEN_MAX = BOUND(16, 2),
     // If this node has more connections than this, one that was opened only to ask a peer for its permits is
     // closed after the reply
-    GROUPS_LINK_COUNT = 32,
+    GROUPS_LINK_COUNT = BOUND(32, 2),
     // How long a group's owner keeps its permit table while it is empty; long enough for daily jobs
     GROUPS_IDLE_MS = 25 * 3600 * 1000,
 };

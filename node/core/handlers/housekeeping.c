@@ -38,9 +38,9 @@ enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
-    DORMANT_ROUND_COUNT = 17,     // a dormant job is visited in one of this many rounds
-    STEP_JOB_COUNT = 1024,        // jobs processed in one step; this takes about 1 ms
-    SETTLED_KEEP_MS = 600 * 1000, // how long an occurrence stays in memory once it has its final outcome
+    DORMANT_ROUND_COUNT = 17,        // a dormant job is visited in one of this many rounds
+    STEP_JOB_COUNT = BOUND(1024, 2), // jobs processed in one step; this takes about 1 ms
+    SETTLED_KEEP_MS = 600 * 1000,    // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
     CURSOR_WRITE_MS = 1800 * 1000,
 };

@@ -15,7 +15,7 @@ struct jobs;
 struct self;
 
 enum {
-    HELD_COUNT_MAX = 1024,
+    HELD_COUNT_MAX = BOUND(1024, 2),
     HELD_SIZE_MAX = 2 * 1024 * 1024, // bytes of records; at either limit, the signer with the most gives way
     HELD_KEEP_MS = 24 * 3600 * 1000,
     HELD_REPORT_MS = 10 * 1000, // time for a missing edit to arrive, before `status` reports a row

@@ -22,8 +22,8 @@
 #define FIRST_CLIENT (UINT64_MAX - SETTLEMENT_QUERY_MAX)
 
 enum {
-    QUERY_LIMIT = 64,     // newest due times fetched per range
-    GRACE_MS = 60 * 1000, // time that the owner is given to record an outcome before another node does
+    QUERY_LIMIT = BOUND(64, 2), // newest due times fetched per range
+    GRACE_MS = 60 * 1000,       // time that the owner is given to record an outcome before another node does
 };
 
 static bool is_owner(const struct job *job)

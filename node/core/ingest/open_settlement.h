@@ -20,7 +20,7 @@
 struct answer;
 struct ingest;
 
-enum { SETTLEMENT_QUERY_MAX = 8 }; // history queries in progress at once
+enum { SETTLEMENT_QUERY_MAX = BOUND(8, 2) }; // history queries in progress at once
 
 struct settlement_query {
     bool is_used;

@@ -16,7 +16,7 @@ struct job;
 struct retired_item;
 struct zone;
 
-enum { RETIRED_JOINS_RUN_COUNT = 256 }; // latest runs of each upstream job that are searched
+enum { RETIRED_JOINS_RUN_COUNT = BOUND(256, 2) }; // latest runs of each upstream job that are searched
 
 struct retired_joins_key {
     struct upstream_key key;

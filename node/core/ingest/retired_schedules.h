@@ -48,7 +48,7 @@ enum {
     RETIRED_IDLE_MS = 60000,    // recheck interval while only late causes are awaited
     // Extra delay per position in the node ranking before a node records the missing outcomes itself
     RETIRED_NEXT_MS = 60000,
-    RETIRED_CHECK_COUNT = 20,  // schedules checked per second
+    RETIRED_CHECK_COUNT = BOUND(20, 2), // schedules checked per second
     RETIRED_OPEN_MS = 7200000, // how far before the schedule's end to search for claims that have no outcome
     // A live node's claim counts as abandoned if, after this long, its run is neither in progress nor waiting
     // to start

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-enum { JOINED_MAX = 1000 }; // maximum number of adjacent blackouts merged per lookup
+enum { JOINED_MAX = BOUND(1000, 2) }; // maximum number of adjacent blackouts merged per lookup
 
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms)
 {

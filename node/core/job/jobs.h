@@ -63,8 +63,8 @@ struct trigger_join {
     struct trigger *window; // owned; NULL if the results are matched by root
     bool is_recalled;       // the disk queries have finished
     uint64_t first_query, last_query;
-    size_t query_count;     // queries in progress
-    struct hash fired[128]; // causes of the job's latest runs on disk
+    size_t query_count;               // queries in progress
+    struct hash fired[BOUND(128, 2)]; // causes of the job's latest runs on disk
     size_t fired_count;
     size_t read_count;        // records that were read to fill `fired`
     int64_t read_ms;          // wall time at which the oldest of them was written
@@ -121,7 +121,7 @@ struct job_suspension {        // state of a suspended job (scheduler/suspension
     uint64_t counted[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: skipped due times already counted in metrics
 };
 
-enum { JOBS_QUERIED_MAX = 16 };
+enum { JOBS_QUERIED_MAX = BOUND(16, 4) };
 
 struct job_takeover_peer { // a node that is queried during a takeover
     struct node_id id;
@@ -135,7 +135,7 @@ struct job_takeover_peer { // a node that is queried during a takeover
     uint64_t step;
 };
 
-enum { JOBS_EARLY_MAX = 8 };
+enum { JOBS_EARLY_MAX = BOUND(8, 2) };
 
 // Counts the takeovers of a job by one node that did not rank first for it in our view. Only a few are
 // tolerated (ownership/takeover.h).

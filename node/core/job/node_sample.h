@@ -11,7 +11,7 @@ struct job;
 struct jobs;
 struct owner_rank;
 
-enum { SAMPLE_POPULATION_MIN = 64 }; // a job on at most this many nodes is not sampled
+enum { SAMPLE_POPULATION_MIN = BOUND(64, 4) }; // a job on at most this many nodes is not sampled
 
 // Returns the number of online nodes that run the job, or 0 unless it runs on every matching node.
 size_t sample_population(struct jobs *jobs, const struct job *job);

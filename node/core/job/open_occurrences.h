@@ -25,9 +25,9 @@ struct trigger_state;
 
 enum {
     // Events and run requests listed per job. Further ones are not started either; the warning says so.
-    OPEN_CAUSE_MAX = 64,
+    OPEN_CAUSE_MAX = BOUND(64, 2),
     OPEN_RANGE_MAX = MESSAGE_OPEN_MAX, // ranges of due times per job; beyond this, the oldest are joined
-    OPEN_NEWEST_COUNT = 16,
+    OPEN_NEWEST_COUNT = BOUND(16, 2),
 };
 
 struct open_item { // a range of one trigger's due times, or one event or run request

@@ -28,7 +28,7 @@ enum {
     // along, so it need not wait before it may own jobs
     OWNER_SETTLE_MS = 5000,
     // Maximum (job, node) rendezvous scores computed per event loop step; a few ms on a small machine
-    OWNER_STEP_SCORES = 4096,
+    OWNER_STEP_SCORES = BOUND(4096, 32),
     // Fixed cost of ranking one job, expressed as a number of rendezvous score computations
     OWNER_JOB_SCORES = 4,
     // Budget of rendezvous score computations per ms, which takes about a tenth of a machine's CPU time

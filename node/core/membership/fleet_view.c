@@ -234,7 +234,7 @@ uint64_t fleet_returning_ms(const struct fleet *fleet)
 
 uint64_t fleet_scan_pause_ms(const struct fleet *fleet)
 {
-    enum { NODES_PER_SECOND = 64 };
+    enum { NODES_PER_SECOND = BOUND(64, 2) };
     return (uint64_t)(fleet->self->directory.nodes.count / NODES_PER_SECOND) * 1000;
 }
 

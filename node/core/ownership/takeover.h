@@ -78,7 +78,7 @@ enum {
     TAKEOVER_OVERDUE_RESEND_MS = 3000, // interval for resending a request to an overdue peer
     TAKEOVER_BATCH_MS = 100,           // how long requests wait to be batched with others
     // Maximum number of jobs for which one peer may have unanswered takeover requests
-    TAKEOVER_UNANSWERED_MAX = 4096,
+    TAKEOVER_UNANSWERED_MAX = BOUND(4096, 4),
     // Maximum repeats of a takeover because the replies revealed claimed due times without an outcome
     TAKEOVER_ROUND_MAX = 4,
     // Maximum age of the finished runs whose records are sent in a takeover reply
@@ -94,12 +94,12 @@ enum {
     TAKEOVER_CLAIM_LEAP_MAX = 1 << 10, // how far a claim may raise the highest known epoch
     TAKEOVER_EARLY_MS = 10 * 1000,
     TAKEOVER_EARLY_AGAIN_MS = 5 * 60 * 1000,
-    TAKEOVER_EARLY_COUNT_MAX = 16,
-    TAKEOVER_WAITING_COUNT_MAX = 1024, // maximum deferred requests in total
-    TAKEOVER_WAITING_PEER_MAX = 256,   // maximum deferred requests per peer
+    TAKEOVER_EARLY_COUNT_MAX = BOUND(16, 2),
+    TAKEOVER_WAITING_COUNT_MAX = BOUND(1024, 4), // maximum deferred requests in total
+    TAKEOVER_WAITING_PEER_MAX = BOUND(256, 2),   // maximum deferred requests per peer
     // A takeover request is deferred if this node cannot accept it yet. Up to this many deferred requests are
     // rechecked on each membership change. If there are more, they are rechecked only once per second.
-    TAKEOVER_WAITING_FEW = 64,
+    TAKEOVER_WAITING_FEW = BOUND(64, 1),
 };
 
 enum takeover_repeat { TAKEOVER_REPEAT_NONE, TAKEOVER_REPEAT_RETURN, TAKEOVER_REPEAT_RECORDS };

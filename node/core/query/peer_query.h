@@ -19,9 +19,9 @@ struct ingest;
 struct job;
 
 enum {
-    PEER_QUERY_LATEST_COUNT = 256,    // maximum jobs per reply message
-    PEER_QUERY_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
-    PEER_QUERY_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
+    PEER_QUERY_LATEST_COUNT = BOUND(256, 2),       // maximum jobs per reply message
+    PEER_QUERY_HELD_SIZE = BOUND(48 * 1024, 1024), // bytes of records buffered per reply message
+    PEER_QUERY_OF_NODE_MAX = 2, // concurrent queries served per peer; further ones are queued
 };
 
 struct peer_query_incoming { // a peer's query that is being answered from the local disk

@@ -227,8 +227,8 @@ enum {
     // The same for a peer that keeps sending data, or while packets are being lost. It covers five TCP
     // retransmissions.
     QUERY_PATIENCE_MS = 8000,
-    QUERY_RESEND_COUNT_MAX = 2,    // how often a query is sent again because its link was lost
-    ANSWER_WAITER_COUNT_MAX = 256, // beyond this, the oldest waiter has to rely on its next poll
+    QUERY_RESEND_COUNT_MAX = 2,              // how often a query is sent again because its link was lost
+    ANSWER_WAITER_COUNT_MAX = BOUND(256, 2), // beyond this, the oldest waiter has to rely on its next poll
     ANSWER_WAITER_MS = 15 * 1000,
 };
 

@@ -24,8 +24,9 @@ struct answer;
 struct ingest;
 
 enum {
-    TARGETS_SMALL_FLEET_COUNT = 8,
-    TARGETS_SCORE_COUNT_MAX = 64 * 1024, // jobs times nodes that are ranked in order to spare metered nodes
+    TARGETS_SMALL_FLEET_COUNT = BOUND(8, 2),
+    TARGETS_SCORE_COUNT_MAX =
+        BOUND(64 * 1024, 8), // jobs times nodes that are ranked in order to spare metered nodes
 };
 
 // Sends the request's new query to the nodes in `only` or, if `only_count` is 0, to those described above.

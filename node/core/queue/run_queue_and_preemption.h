@@ -28,7 +28,7 @@
 #include "proto/record/resources.h"
 
 enum {
-    QUEUE_PASS_COUNT_MAX = 32,
+    QUEUE_PASS_COUNT_MAX = BOUND(32, 2),
     // A frozen run waits for its next extra turn as long as it has been frozen before, within these bounds
     QUEUE_EXTRA_WAIT_MS_MIN = 30 * 1000,
     QUEUE_EXTRA_WAIT_MS_MAX = 5 * 60 * 1000,

@@ -6,7 +6,7 @@ enum {
     // Limits the cost of a forecast: the number of simulated entries multiplied by the number of distinct
     // resource demands may not exceed this.
     LANE_WORK_MAX = 16 * FORECAST_COUNT_MAX,
-    FINE_FREEZE_COUNT = 1024, // the simulation becomes coarser after this many preemptions
+    FINE_FREEZE_COUNT = BOUND(1024, 2), // the simulation becomes coarser after this many preemptions
 };
 
 struct sim {

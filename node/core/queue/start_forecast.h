@@ -8,7 +8,7 @@
 
 #include "node/core/queue/run_queue_and_preemption.h"
 
-enum { FORECAST_COUNT_MAX = 1024 };
+enum { FORECAST_COUNT_MAX = BOUND(1024, 2) };
 
 struct forecast_item {
     struct queue_entry *entry;        // the entry in the real queue

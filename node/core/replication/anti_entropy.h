@@ -41,7 +41,7 @@
 struct ledger;
 
 enum {
-    ANTI_ENTROPY_ITEM_COUNT_MAX = 8192,
+    ANTI_ENTROPY_ITEM_COUNT_MAX = BOUND(8192, 64),
     // Delay before starting to compare all jobs with their replicas, so that several changes are handled
     // together
     ANTI_ENTROPY_SETTLE_MS = 2000,
@@ -55,12 +55,12 @@ enum {
     ANTI_ENTROPY_STALE_MS = 5 * 60 * 1000,
     // A job's recent history has at least this many due times. A job with an event trigger has no cursor for
     // it, and needs the runs of an hour.
-    ANTI_ENTROPY_RECENT_COUNT = 16,
-    ANTI_ENTROPY_RECENT_EVENT_COUNT = 64,
+    ANTI_ENTROPY_RECENT_COUNT = BOUND(16, 2),
+    ANTI_ENTROPY_RECENT_EVENT_COUNT = BOUND(64, 2),
     // Limits on the records sent in answer to one MISSING message. The rest are offered again.
-    ANTI_ENTROPY_BATCH_COUNT = 512,
-    ANTI_ENTROPY_BATCH_SIZE = 128 * 1024,
-    ANTI_ENTROPY_OFFER_COUNT_MIN = 16,
+    ANTI_ENTROPY_BATCH_COUNT = BOUND(512, 4),
+    ANTI_ENTROPY_BATCH_SIZE = BOUND(128 * 1024, 1024),
+    ANTI_ENTROPY_OFFER_COUNT_MIN = BOUND(16, 2),
 };
 
 struct anti_entropy_job { // one job in the batch of jobs being compared with their replicas

@@ -21,7 +21,7 @@ enum {
     // How long a replica keeps a result in memory while it waits for the executing node's final record, in
     // which consecutive results are merged.
     PROVISIONAL_MS = 20 * 1000,
-    PROVISIONAL_COUNT_MAX = 8192, // above this count, the oldest item is written to disk
+    PROVISIONAL_COUNT_MAX = BOUND(8192, 2), // above this count, the oldest item is written to disk
 };
 
 struct provisional_item { // one result or skip record from another node

@@ -21,12 +21,12 @@ enum {
     // Maximum number of recipients of one record, which may cover several jobs with different replicas.
     REPLICATION_HOLDER_MAX = 16,
     // If more records await acknowledgement, the oldest is dropped; anti-entropy will deliver it later
-    REPLICATION_WAITING_COUNT_MAX = 4096,
+    REPLICATION_WAITING_COUNT_MAX = BOUND(4096, 4),
     REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
     REPLICATION_TURN_MS = 3,     // the turns are spread over this time per node of the job
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
     // Maximum number of records from one peer that may be waiting to be written to this node's disk.
-    REPLICATION_UNSETTLED_COUNT_MAX = 1024,
+    REPLICATION_UNSETTLED_COUNT_MAX = BOUND(1024, 4),
     REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
 };
 

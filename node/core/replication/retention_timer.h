@@ -12,7 +12,7 @@ struct ledger;
 
 enum {
     RETENTION_ROUND_MINUTES = 10,
-    RETENTION_COUNT_MAX = 256, // maximum number of jobs pruned per minute
+    RETENTION_COUNT_MAX = BOUND(256, 2), // maximum number of jobs pruned per minute
 };
 
 struct retention {

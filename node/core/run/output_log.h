@@ -33,7 +33,7 @@ struct runs;
 enum {
     LOG_FLUSH_MS = 1000,
     // Number of segments per disk query when a run's stored output is read back after a restart.
-    LOG_PAGE_COUNT = 64,
+    LOG_PAGE_COUNT = BOUND(64, 2),
     LOG_RECORD_SEGMENT_COUNT = 3, // segments per signed record; must fit LIMIT_RECORD_SIZE_MAX
 };
 

@@ -30,7 +30,7 @@ enum {
     REMOTE_DISPATCH_WAITED_MS = 500, // an attempt queued this long may be offered to another node
     // Each second, this many entries at the front of the run queue are considered for an offer to another
     // node.
-    REMOTE_DISPATCH_OFFER_COUNT = 64,
+    REMOTE_DISPATCH_OFFER_COUNT = BOUND(64, 2),
     // A node that declined or did not reply gets no offer for that job for this long
     REMOTE_DISPATCH_DECLINED_MS = 10000,
     REMOTE_DISPATCH_RESEND_MS = 1000, // initial resend interval; doubles each time

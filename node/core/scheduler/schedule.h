@@ -34,11 +34,11 @@ enum {
     // A run that starts more than this after its due time counts as a catch-up run
     SCHEDULE_LATE_MS = START_TIME_LATE_MS,
     // Maximum number of jobs processed per event, so that this node keeps answering its peers
-    SCHEDULE_STEP_JOBS = 1024,
+    SCHEDULE_STEP_JOBS = BOUND(1024, 2),
     // Maximum number of job definitions per second that are sent to the runner ahead of their runs.
-    SCHEDULE_SENT_COUNT_MAX = 4096,
+    SCHEDULE_SENT_COUNT_MAX = BOUND(4096, 2),
     // Maximum number of due times waiting to start per job; further ones are recorded as skipped or missed
-    SCHEDULE_QUEUE_MAX = 256,
+    SCHEDULE_QUEUE_MAX = BOUND(256, 4),
 };
 
 struct schedule {

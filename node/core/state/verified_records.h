@@ -11,7 +11,7 @@
 
 #include "proto/base/bytes.h"
 
-enum { VERIFIED_RECORDS_COUNT = 8192 };
+enum { VERIFIED_RECORDS_COUNT = BOUND(8192, 2) };
 
 struct verified_records {
     uint8_t key[16];

@@ -15,8 +15,8 @@
 struct net;
 
 enum {
-    PEERS_WAITING_COUNT_MAX = 8, // packets queued per peer while a session is being requested
-    PEERS_RETRY_MS = 250,        // minimum interval between session requests to one peer
+    PEERS_WAITING_COUNT_MAX = BOUND(8, 2), // packets queued per peer while a session is being requested
+    PEERS_RETRY_MS = 250,                  // minimum interval between session requests to one peer
     // At startup, PEERS_RETRY_MS is increased by this much for each known peer, because all nodes may be
     // starting together and contacting the same peer.
     PEERS_RETRY_PER_NODE_MS = 2,

@@ -28,7 +28,7 @@ enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYN
 enum {
     // Maximum bytes of records per message, because the receiver verifies all their signatures without a
     // pause
-    SYNC_BATCH_BYTES = 8 * 1024,
+    SYNC_BATCH_BYTES = BOUND(8 * 1024, 256),
     SYNC_MARKS_BYTES = 60 * 1024,
     SYNC_NEVER_SEEN = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
     // Limit on unsent bytes to one peer, since a larger backlog would break the link. Records that do not fit

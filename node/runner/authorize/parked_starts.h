@@ -7,7 +7,7 @@
 
 #include "node/runner/trust/verified_records.h"
 
-enum { PARKED_COUNT_MAX = 64 };
+enum { PARKED_COUNT_MAX = BOUND(64, 2) };
 
 struct parked_starts {
     struct parked_start {

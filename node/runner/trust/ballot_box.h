@@ -15,7 +15,7 @@
 
 struct zone;
 
-enum { BALLOT_BOX_COUNT_MAX = 4096 }; // the ballot with the oldest challenge is dropped first
+enum { BALLOT_BOX_COUNT_MAX = BOUND(4096, 16) }; // the ballot with the oldest challenge is dropped first
 
 struct ballot_box {
     struct ballot_box_entry *items; // owned

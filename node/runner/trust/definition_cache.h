@@ -8,7 +8,7 @@
 #include "proto/record/definition.h"
 #include "proto/record/signed_envelope.h"
 
-enum { DEFINITION_CACHE_SIZE_MAX = 4 * 1024 * 1024 };
+enum { DEFINITION_CACHE_SIZE_MAX = BOUND(4 * 1024 * 1024, 1024) };
 
 struct definition_cache_entry {
     struct hash id;

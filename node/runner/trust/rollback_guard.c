@@ -8,7 +8,7 @@
 
 enum {
     SLOT_COUNT_MIN = 64,
-    COMPACT_SIZE_MIN = 32 * 1024,
+    COMPACT_SIZE_MIN = BOUND(32 * 1024, 256),
     ENTRY_SIZE = 192, // approximate size in the file of an entry without pauses
     FORMAT = 2,
 };

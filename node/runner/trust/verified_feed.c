@@ -8,7 +8,7 @@
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
 
-enum { OTHER_RECORD_COUNT_MAX = 16384 };
+enum { OTHER_RECORD_COUNT_MAX = BOUND(16384, 8) };
 
 struct input { // state while one record is processed
     struct verified_records *verified;

@@ -20,7 +20,9 @@
 #define KEEP_MS   (25 * 3600 * 1000LL)
 #define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
 
-enum { RANGE_COUNT_MAX = 256 };  // due times of one skip record for which downstream tasks are closed
+enum {
+    RANGE_COUNT_MAX = BOUND(256, 2)
+};                               // due times of one skip record for which downstream tasks are closed
 enum { PATTERNS_PER_SCORE = 4 }; // estimated pattern matches in the time of one owner-ranking hash
 
 static void item_free(struct completions_item *item)

@@ -3,7 +3,7 @@
 #include "node/core/job/jobs.h"
 #include "proto/record/definition.h"
 
-enum { UPSTREAM_SEARCH_MAX = 8 }; // upstream jobs examined per call
+enum { UPSTREAM_SEARCH_MAX = BOUND(8, 2) }; // upstream jobs examined per call
 
 const struct job *local_cause_find_origin(const struct jobs *jobs, const struct definition_trigger *trigger,
                                           const struct node_id *node)

@@ -29,8 +29,8 @@ struct trigger_sources;
 enum {
     MEMBER_EVENTS_NEW_MS = 600 * 1000,
     MEMBER_EVENTS_KEEP_MS = 3600 * 1000,
-    MEMBER_EVENTS_COUNT_MAX = 1024, // maximum number of events kept
-    MEMBER_EVENTS_START_MS = 60000, // startup period in which only a recent admission is a join
+    MEMBER_EVENTS_COUNT_MAX = BOUND(1024, 2), // maximum number of events kept
+    MEMBER_EVENTS_START_MS = 60000,           // startup period in which only a recent admission is a join
 };
 
 enum member_events_state { MEMBER_EVENTS_UNKNOWN, MEMBER_EVENTS_IN, MEMBER_EVENTS_OUT };

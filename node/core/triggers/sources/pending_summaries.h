@@ -14,7 +14,7 @@ struct job;
 struct trigger_sources;
 
 enum {
-    SUMMARIES_COUNT_MAX = 4096,
+    SUMMARIES_COUNT_MAX = BOUND(4096, 2),
     // How long a successful run may lack its summary before that is reported, and before the run is dropped
     SUMMARIES_LATE_MS = 60 * 1000,
     SUMMARIES_EXPIRY_MS = 24 * 3600 * 1000,
