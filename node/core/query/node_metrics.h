@@ -13,7 +13,7 @@ struct event_row;
 struct ingest;
 
 enum {
-    NODE_METRICS_JOB_COUNT = BOUND(256, 2),   // jobs per page; fits one message even with the longest names
+    NODE_METRICS_JOB_COUNT = BOUND(256, 4),   // jobs per page; fits one message even with the longest names
     NODE_METRICS_SCAN_COUNT = BOUND(4096, 2), // jobs examined per page
     NODE_METRICS_SPACE_MS = 2000,             // how long disk usage figures are cached
     NODE_METRICS_SPACE_LATE_MS = 500          // maximum wait for disk usage figures

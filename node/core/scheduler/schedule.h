@@ -38,7 +38,7 @@ enum {
     // Maximum number of job definitions per second that are sent to the runner ahead of their runs.
     SCHEDULE_SENT_COUNT_MAX = BOUND(4096, 2),
     // Maximum number of due times waiting to start per job; further ones are recorded as skipped or missed
-    SCHEDULE_QUEUE_MAX = BOUND(256, 4),
+    SCHEDULE_QUEUE_MAX = 256,
 };
 
 struct schedule {

@@ -31,7 +31,7 @@ struct trigger_sources;
 struct event_row;
 
 enum {
-    COMPLETIONS_COUNT_MAX = BOUND(4096, 4),
+    COMPLETIONS_COUNT_MAX = BOUND(4096, 8),
     COMPLETIONS_SIZE_MAX = 4 * 1024 * 1024, // limit on the total size of the kept records, in bytes
     // Maximum age of a result that fires a trigger, unless catch_up_within is set
     COMPLETIONS_WINDOW_MS = 3600 * 1000,

@@ -22,7 +22,7 @@ struct trigger_sources;
 enum {
     // Saved keys per join. The owner gives up keys long before, so only a join that cannot run gets this
     // many.
-    STORED_JOINS_KEY_MAX = BOUND(2048, 4),
+    STORED_JOINS_KEY_MAX = BOUND(2048, 8),
     STORED_JOINS_SYNC_MS = 600 * 1000, // time for a new or restarted replica to receive a join's earlier runs
 };
 
