@@ -15,7 +15,7 @@ void check_charge(const struct check *check, struct rate_limit *limit)
         return;
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
     struct rate_limit_interval started = {.job = check->job_hash,
-                                          .trigger = start->trigger,
+                                          .trigger = check_bucket(check),
                                           .last = check->key,
                                           .started_ns = check->context->boottime_ns};
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !check->costs_period))

@@ -44,9 +44,14 @@ uint64_t check_period_ns(const struct definition_trigger *trigger)
     return trigger->period_ms * UINT64_C(1000000);
 }
 
+uint16_t check_bucket(const struct check *check)
+{
+    return (uint16_t)(check->retried * LIMIT_TRIGGER_COUNT_MAX + check->start->trigger);
+}
+
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger)
 {
-    return rate_limit_paid_ns(check->context->rate_limit, &check->job_hash, check->start->trigger,
+    return rate_limit_paid_ns(check->context->rate_limit, &check->job_hash, check_bucket(check),
                               check_period_ns(trigger), check->context->boottime_ns);
 }
 
@@ -80,6 +85,9 @@ static int verify_offset(struct check *check)
     if (!is_plain_interval(definition, trigger))
         return check_deny(check, REASON_CLOCK_WRONG_FOR_JOB);
     check->costs_period = !trigger->from_end;
+    const uint16_t last = replay_guard_attempt(check->context->replay_guard, &check->key);
+    if (check->costs_period && last < check->start->attempt)
+        check->retried = last;
     if (check->costs_period && check_paid_ns(check, trigger) > check->context->boottime_ns)
         return check_deny(check, REASON_CLOCK_WRONG_TOO_OFTEN);
     return 0;

@@ -97,6 +97,7 @@ struct check {
     size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit
     int64_t event_ms;       // time of the trigger event, or 0 for scheduled and manual runs
     bool costs_period;      // the start is charged to its interval trigger (start_rate_limit.h)
+    uint16_t retried;       // with `costs_period`: the attempt on this node that the start retries, or 0
     struct account user;    // account to run as; only the name is set if the lookup failed
     // Why the account lookup failed, or 0; the reason code takes the user name as its argument
     enum reason_code user_error;
@@ -158,6 +159,9 @@ int64_t check_waiting_ms(const struct check *check);
 // since boot at which the next start is allowed.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
+// Returns the `trigger` under which start_rate_limit.h counts the start. Each retry number has a bucket of
+// its own, so that a retry neither waits for the next period nor uses it up.
+uint16_t check_bucket(const struct check *check);
 // Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on
 // it.
 int64_t check_wall_ms(const struct check *check);

@@ -217,9 +217,30 @@ static void manual_runs_and_why_work_while_the_clock_catches_up(void **state)
     scenario_end(sim);
 }
 
+static void node_on_fleet_time_retries_its_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(320, 3, NOON);
+    const struct sim_job flaky = {.name = "flaky",
+                                  .every_ms = SECONDS(10),
+                                  .node = "n2",
+                                  .retry_times = 2,
+                                  .work = {"for=100", "fails=2"}};
+    scenario_define(sim->nodes[0], &flaky);
+    sim_run(sim, SECONDS(20));
+    sim_node_step_clock(sim->nodes[1], -(int64_t)HOURS(24 * 365 * 56));
+    scenario_until(sim, "2026-09-22 12:01:05");
+    const size_t before = scenario_starts(sim, "flaky");
+    sim_run(sim, MINUTES(1));
+    assert_true(sim_check_last_start(sim, "flaky")->uses_fleet_time);
+    assert_int_equal(scenario_starts(sim, "flaky") - before, 6 * 3);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(node_on_fleet_time_retries_its_runs),
         cmocka_unit_test(intervals_continue_after_any_step_at_boot),
         cmocka_unit_test(status_says_what_waits_until_clock_has_caught_up),
         cmocka_unit_test(fleet_that_steps_back_keeps_intervals_through_pause_and_failover),

@@ -279,6 +279,8 @@ static void claimed_clock_offset_cannot_speed_up_a_job(void **state)
     start.due_ms += 60000;
     start.clock_offset_ms += 60000; // a third start within a minute is denied whatever the claimed offset
     support_attack_denied(runner, &start, 4, "only once per period");
+    start.attempt = 2; // posing as a retry saves nothing
+    support_attack_denied(runner, &start, 4, "only once per period");
     definition = support_runner_definition(runner, "calendar", "true");
     definition.triggers = &cron;
     start = support_attack_define(runner, &definition);
