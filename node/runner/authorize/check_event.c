@@ -314,6 +314,8 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     struct verified_records *verified = check->context->verified;
     const struct directory_node *signer = verified_find_node(verified, &result->signer);
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    if (!verified_node(verified, &result->signer)) // evicted; the signer's records come with the proof
+        return check_need(check, &check->start->cause_record);
     if (!signer)
         return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
     // Any peer may say that an old run did not happen, and the runner cannot tell the age of another job's
