@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "node/core/core_state.h"
+#include "node/runner/trust/ballot_box.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_votes.h"
 
