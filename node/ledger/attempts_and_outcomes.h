@@ -25,8 +25,8 @@ enum attempts_loss { // what ended a lost attempt, according to its result
 };
 
 #define ATTEMPTS_CAUSE_KEEP_MS (25 * 3600 * 1000LL) // how long a trigger event may still be redelivered
-#define ATTEMPTS_CAUSE_COUNT                                                                                 \
-    BOUND(4608, 9) // finished occurrences with a cause that a job keeps within that time
+// Finished occurrences with a cause that a job keeps within that time
+#define ATTEMPTS_CAUSE_COUNT BOUND(4608, 9)
 
 struct attempt {
     uint32_t number;           // counts from 1

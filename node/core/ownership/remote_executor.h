@@ -22,8 +22,8 @@ enum {
     // After this node starts or resumes from suspend, requests to run an attempt are ignored for this long,
     // as they may be stale
     EXECUTOR_AWAKE_MS = 2000,
-    EXECUTOR_UNSTARTED_COUNT_MAX =
-        BOUND(2048, 2), // maximum remembered results per job for attempts that never started
+    // Maximum remembered results per job for attempts that never started
+    EXECUTOR_UNSTARTED_COUNT_MAX = BOUND(2048, 2),
 };
 
 // Handles MESSAGE_DISPATCH, as executor or as owner. Returns false if it is malformed.

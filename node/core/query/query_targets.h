@@ -25,8 +25,8 @@ struct ingest;
 
 enum {
     TARGETS_SMALL_FLEET_COUNT = BOUND(8, 2),
-    TARGETS_SCORE_COUNT_MAX =
-        BOUND(64 * 1024, 8), // jobs times nodes that are ranked in order to spare metered nodes
+    // Jobs times nodes that are ranked in order to spare metered nodes
+    TARGETS_SCORE_COUNT_MAX = BOUND(64 * 1024, 8),
 };
 
 // Sends the request's new query to the nodes in `only` or, if `only_count` is 0, to those described above.

@@ -24,8 +24,8 @@ enum {
     ORPHANS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
     // How long after startup the reports of unknown runs are kept while their definitions may still arrive
     ORPHANS_WAIT_MS = 60000,
-    ORPHANS_VERSION_COUNT_MAX =
-        BOUND(64, 2), // earlier schedule versions that are tried for a run without a claim
+    // Earlier schedule versions that are tried for a run without a claim
+    ORPHANS_VERSION_COUNT_MAX = BOUND(64, 2),
 };
 
 struct orphans {

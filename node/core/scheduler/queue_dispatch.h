@@ -12,8 +12,8 @@
 struct schedule;
 
 enum {
-    DISPATCH_STEP_COUNT =
-        BOUND(1024, 2),         // maximum number of runs started, frozen or resumed while handling one event
+    // Maximum number of runs started, frozen or resumed while handling one event
+    DISPATCH_STEP_COUNT = BOUND(1024, 2),
     DISPATCH_FORECAST_MS = 100, // minimum interval between start-time forecasts
 };
 

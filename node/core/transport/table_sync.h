@@ -16,8 +16,8 @@ struct net;
 enum {
     SYNC_WAITING_COUNT_MAX = BOUND(512, 16), // limit on records that wait for their signer to become known
     SYNC_RETRY_MS = 1000,                    // minimum interval between requests to one peer
-    SYNC_BULK_COUNT =
-        BOUND(16, 2),   // a message with this many new job-table records counts as a bulk transfer
+    // A message with this many new job-table records counts as a bulk transfer
+    SYNC_BULK_COUNT = BOUND(16, 2),
     SYNC_BULK_MS = 150, // how long a bulk transfer suppresses table sync with other peers
 };
 

@@ -13,8 +13,8 @@
 enum {
     KEY_SIZE = 96,
     KEY_ID_SIZE = 16, // bytes of each hash in a key
-    EXPIRE_COUNT_MAX =
-        BOUND(8, 2), // old votes that each new one may delete, so that no start waits for a large write
+    // Old votes that each new one may delete, so that no start waits for a large write
+    EXPIRE_COUNT_MAX = BOUND(8, 2),
 };
 
 void vote_store_deinit(struct vote_store *store)

@@ -13,8 +13,8 @@
 #include "proto/record/change_records.h"
 
 enum {
-    PROOFS_REQUEST_COUNT_MAX =
-        BOUND(4096, 2), // maximum run requests stored; the first to expire is evicted first
+    // Maximum run requests stored; the first to expire is evicted first
+    PROOFS_REQUEST_COUNT_MAX = BOUND(4096, 2),
     PROOFS_EVENT_COUNT_MAX = BOUND(256, 2), // maximum events stored; the oldest is evicted first
     // Maximum number of dependency-triggered starts whose upstream results are stored; the oldest is evicted
     // first

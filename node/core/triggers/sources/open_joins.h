@@ -31,8 +31,8 @@ struct upstream_key;
 struct upstream_trigger;
 
 enum {
-    JOINS_OPEN_MAX =
-        BOUND(64, 2), // open keys per trigger that wait without a time limit; the newest are preferred
+    // Open keys per trigger that wait without a time limit; the newest are preferred
+    JOINS_OPEN_MAX = BOUND(64, 2),
     JOINS_BURST_MAX = BOUND(1024, 4), // open keys per trigger, including those that wait for an hour only
     JOINS_NEWEST_COUNT = BOUND(4, 2), // the newest keys, open or not, whose results are pinned and offered
     JOINS_ADOPT_MS = 3600 * 1000,     // a new join takes over the open chains up to this age

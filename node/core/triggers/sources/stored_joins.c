@@ -19,8 +19,8 @@ enum {
     RECENT_MS = 3600 * 1000, // a restart loads the runs that results up to this age have triggered
     WRITE_MS = 5000,
     LINGER_MS = 60 * 1000, // an unneeded key stays listed this long, so that retired_causes.c finds it
-    QUERY_COUNT_MAX =
-        BOUND(64, 2), // no further join starts reading from disk while this many queries are in progress
+    // No further join starts reading from disk while this many queries are in progress
+    QUERY_COUNT_MAX = BOUND(64, 2),
 };
 
 // --- reading older runs from disk ---
