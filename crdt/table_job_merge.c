@@ -52,16 +52,24 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
     if (!job->active)
         return NULL;
     if (!job->decoded) {
-        if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
-            cache_evict(cache->oldest->job);
         job->decoded = base_alloc(1, sizeof *job->decoded);
         *job->decoded = (struct table_job_decoded){.cache = cache, .job = job};
         table_record_definition(job->active, &job->decoded->arena, &job->decoded->definition);
-    } else {
-        cache_remove(job->decoded);
+        cache_add(cache, job->decoded);
     }
-    cache_add(cache, job->decoded);
     return &job->decoded->definition;
+}
+
+void table_job_cache_trim(struct table_job_cache *cache)
+{
+    while (cache->count > TABLE_JOB_DECODED_COUNT_MAX)
+        cache_evict(cache->oldest->job);
+}
+
+void table_job_cache_rewind(struct table_job_cache *cache, size_t count)
+{
+    while (cache->count > MAX_OF(count, (size_t)TABLE_JOB_DECODED_COUNT_MAX))
+        cache_evict(cache->newest->job);
 }
 
 const struct secret *table_job_secret(struct table_job *entry)

@@ -24,9 +24,10 @@ enum {
 struct secret;
 struct table_job_decoded;
 
-enum { TABLE_JOB_DECODED_COUNT_MAX = 64 }; // capacity of the definition cache
+enum { TABLE_JOB_DECODED_COUNT_MAX = 64 }; // definitions that the cache keeps when it is trimmed
 
-// LRU cache of decoded definitions. A fleet may have 100,000 jobs, but only a few are in use at a time.
+// Decoded definitions, in the order of decoding. A fleet may have 100,000 jobs, but only a few are in use at
+// a time. Lookups only add entries; the owner of the table frees them where it holds no pointer.
 struct table_job_cache { // a zeroed struct is an empty cache
     struct table_job_decoded *newest, *oldest;
     size_t count;
@@ -86,9 +87,14 @@ bool table_job_is_runnable(const struct table_job *job);
 // the job has no definition.
 enum permission table_job_permission(const struct table_job *job);
 
-// Returns the decoded active definition, or NULL. Do not keep the pointer: it becomes invalid when the
-// definition changes or after TABLE_JOB_DECODED_COUNT_MAX other lookups.
+// Returns the decoded active definition, or NULL. The pointer is valid until the definition changes or one of
+// the next two functions frees it. No lookup invalidates it.
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
+// Frees the oldest entries beyond TABLE_JOB_DECODED_COUNT_MAX. Invalidates all pointers into the cache.
+void table_job_cache_trim(struct table_job_cache *cache);
+// Like table_job_cache_trim(), but frees only entries that were added since the cache had `count` of them.
+// Pointers from before then stay valid.
+void table_job_cache_rewind(struct table_job_cache *cache, size_t count);
 
 // Returns the decoded active record of a secret, or NULL. The pointer is valid until the secret changes.
 const struct secret *table_job_secret(struct table_job *entry);

@@ -511,6 +511,7 @@ void core_step(struct core *core, const struct event *event)
     api_watch_tick(&core->api);
     paths_advance(&core->net);
     clock_end(&core->ingest);
+    table_job_cache_trim(core->self.table.decoded);
 }
 
 bool core_next_effect(struct core *core, struct effect *ret_effect)

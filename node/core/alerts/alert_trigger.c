@@ -62,8 +62,7 @@ static struct subject *get_subject(struct scan *scan, const struct node_id *id)
     return &scan->subjects[at];
 }
 
-// Returns the alert channel's trigger. The pointer is looked up on each use, because starting a run may evict
-// the job's definition from the cache.
+// Returns the alert channel's trigger.
 static const struct definition_trigger *trigger_of(const struct scan *scan)
 {
     return &jobs_definition(scan->schedule->jobs, scan->job)->triggers[scan->trigger];

@@ -367,10 +367,10 @@ static int by_batch(const void *left, const void *right)
 static struct batch_listing *new_listing(const struct jobs *jobs, const char *batch)
 {
     size_t count = 0;
-    for (size_t i = 0; i < jobs->count; i++)
+    JOBS_FOR_EACH (i, jobs)
         count += is_chunk(jobs->items[i]);
     struct batch_listing *listing = base_alloc(1, sizeof *listing + count * sizeof *listing->chunks);
-    for (size_t i = 0; i < jobs->count; i++) {
+    JOBS_FOR_EACH (i, jobs) {
         // A chunk's name begins with that of its batch, which saves decoding the others.
         if (!is_chunk(jobs->items[i]) || strncmp(jobs->items[i]->name, batch, strlen(batch)) != 0)
             continue;

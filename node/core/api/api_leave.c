@@ -37,7 +37,7 @@ static void set_drained(struct api *api, bool drained)
 // Returns true if this node, which is being drained, still owns a job that another node will take over.
 static bool may_move(struct api *api)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (job->row && job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node &&
             owner_is_another(api->jobs, job))
@@ -72,7 +72,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
         return;
     }
-    for (size_t i = 0; i < api->jobs->count; i++)
+    JOBS_FOR_EACH (i, api->jobs)
         kept += api->jobs->items[i]->ownership.role == OWNER_STATE_OWNER &&
                 !transient_is_job(api->jobs->items[i]->name);
     if (kept)

@@ -144,12 +144,10 @@ static struct node_id *find_expected(const void *context, const struct history_i
             fleet_state_of(api->fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(api->fleet, node) &&
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
-            placement_allows(api->jobs, &run->key, &node->id))
+            placement_allows(api->jobs, &run->key, &node->id) &&
+            !(targeted &&
+              targeted_chain_excludes(api->jobs, &targeted->body, job, run->key.trigger, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
-    // A pass of its own, because the search may evict `definition` from the cache
-    for (size_t i = *ret_count; targeted && i-- > 0;)
-        if (targeted_chain_excludes(api->jobs, &targeted->body, job, run->key.trigger, &ids[i]))
-            ids[i] = ids[--*ret_count];
     return ids;
 }
 

@@ -51,7 +51,7 @@ static void add_rows(const struct api *api, struct answer *answer, const struct 
 
 void api_add_open_rows(const struct api *api, struct answer *answer)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (job->open && job->row && (!answer->job[0] || strcmp(answer->job, job->name) == 0))
             add_rows(api, answer, job);

@@ -25,7 +25,7 @@ enum { SETTLING_POLL_MS = 20 };
 
 static void count_jobs(const struct api *api, struct control_status *status)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (job->row && !transient_is_job(job->name)) {
             status->jobs++;

@@ -223,7 +223,7 @@ static void find_expiring(const struct api *api, const struct authority_log_oper
     size_t jobs = 0;
     if (left_ms < 0 || left_ms > EXPIRY_WARNING_MS)
         return;
-    for (size_t k = 0; k < api->jobs->count; k++)
+    JOBS_FOR_EACH (k, api->jobs)
         jobs += api->jobs->items[k]->row && !transient_is_job(api->jobs->items[k]->name) &&
                 node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
     if (jobs)
@@ -324,7 +324,7 @@ static void find_stalled(const struct api *api, struct found *found)
 // Reports nodes that are online but have not answered our request to take over a job in time.
 static void find_silent(const struct api *api, struct found *found)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; k < job->takeover.peer_count; k++) {
             const struct job_takeover_peer *peer = &job->takeover.peers[k];
@@ -387,7 +387,7 @@ static struct reason describe_unanswered(const struct api *api, const struct nod
     const struct owner_view_node *owner = FIND_BY(view->nodes, view->count, rank.id, id);
     char names[UNKNOWN_JOBS_SIZE] = "";
     size_t more = 0;
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         const char *name = name_short_job(job->name);
         if (!job->row || transient_is_job(name) ||
@@ -493,7 +493,7 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct found *
     const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
     const struct job **others = NULL;
     size_t count = 0, capacity = 0;
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (!job->row || transient_is_job(job->name) ||
             (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
@@ -517,7 +517,7 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct found *
 // elsewhere, or have no eligible node.
 static void find_missing_features(const struct api *api, struct found *found)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         bool is_for_all = job->spec.is_per_node || job->spec.fanout_kind == SPREAD_ROLLING;
         if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem ||
@@ -562,7 +562,7 @@ static struct reason check_secret(const struct api *api, const struct job *job, 
 // Reports each job's first unusable secret, before a run is denied for it.
 static void find_missing_secrets(const struct api *api, struct found *found)
 {
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem ||
             transient_is_job(job->name))
@@ -601,7 +601,7 @@ static void find_own(const struct api *api, struct found *found)
 static void find_clock_behind(const struct api *api, struct found *found)
 {
     int64_t until_ms = 0;
-    for (size_t i = 0; i < api->jobs->count; i++) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; job->ownership.role == OWNER_STATE_OWNER && k < job->trigger_count; k++)
             until_ms = MAX_OF(until_ms, fill_in_until_ms(api->ingest->schedule, &job->triggers[k]));

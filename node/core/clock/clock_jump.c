@@ -197,7 +197,7 @@ static void end_peer_wait(struct ingest *ingest)
 {
     ingest->self->clock.query_until_ms = 0;
     ingest->self->clock.was_checked = true;
-    for (size_t i = 0; i < ingest->jobs->count; i++)
+    JOBS_FOR_EACH (i, ingest->jobs)
         schedule_job(ingest->schedule, ingest->jobs->items[i]);
 }
 
@@ -299,7 +299,7 @@ void clock_begin(struct ingest *ingest)
     // are later.
     clock->written_ms = clock->aging_stored_ms;
     clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
         for (size_t k = 0; k < job->trigger_count; k++) {
             struct trigger_state *state = &job->triggers[k];
@@ -426,7 +426,7 @@ void clock_end(struct ingest *ingest)
     bool is_all = ingest->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
     if (is_all)
         undo(ingest, "", ingest->self->wall_ms);
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         const struct job *job = ingest->jobs->items[i];
         bool is_undone = is_all || is_ahead(ingest, job);
         if (is_undone && !is_all)

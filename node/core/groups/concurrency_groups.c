@@ -116,9 +116,10 @@ static void set_members(const struct groups *groups, struct permit_table *table)
     bool has_worker = false;
     for (size_t i = 0; i < view->member_count; i++)
         has_worker |= fleet_is_worker(jobs->fleet, &view->members[i]);
-    for (size_t i = 0; has_worker && i < jobs->count; i++)
-        if (!jobs->items[i]->spec.runs_anywhere && is_in_group(jobs, jobs->items[i], table->group))
-            *APPEND(names, name_count, name_capacity) = jobs->items[i]->name;
+    if (has_worker)
+        JOBS_FOR_EACH (i, jobs)
+            if (!jobs->items[i]->spec.runs_anywhere && is_in_group(jobs, jobs->items[i], table->group))
+                *APPEND(names, name_count, name_capacity) = jobs->items[i]->name;
     for (size_t i = 0; i < view->member_count; i++) {
         const struct node_id *id = &view->members[i];
         bool has_row = is_self(groups, id) ||

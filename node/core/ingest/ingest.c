@@ -129,7 +129,7 @@ static void watch_matching_jobs(struct ingest *ingest, const struct record_id *i
     const struct directory_record *record = directory_find_record(&ingest->self->directory, id);
     if (!record || !node_id_equal(&record->subject, &ingest->self->id))
         return;
-    for (size_t i = 0; i < ingest->jobs->count; i++)
+    JOBS_FOR_EACH (i, ingest->jobs)
         triggers_watch_files(ingest->schedule, ingest->jobs->items[i]);
 }
 
@@ -284,11 +284,13 @@ static void drop_record(struct ingest *ingest, const struct hash *id, uint64_t s
 
 void ingest_apply_changes(struct ingest *ingest)
 {
+    const size_t decoded_count = jobs_decoded_count(ingest->jobs);
     for (struct table_job *job; (job = table_pop_changed_job(&ingest->self->table));) {
         if (job->is_secret)
             fleet_dirty(ingest->fleet); // the nodes that can run the secret's jobs may have changed
         else
             jobs_update(ingest, job);
+        jobs_rewind_decoded(ingest->jobs, decoded_count);
     }
     for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));)
         manual_runs_execute(ingest->schedule, row);

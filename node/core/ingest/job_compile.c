@@ -415,7 +415,7 @@ static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 
 void jobs_on_time_jump(struct ingest *ingest)
 {
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
         if (!job->row)
             continue;
@@ -444,7 +444,7 @@ static void delay_pending(struct ingest *ingest, struct job *job)
 
 static void recompile_zone(struct ingest *ingest, const char *zone)
 {
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
         const struct definition *definition = jobs_definition(ingest->jobs, job);
         if (!definition || strcmp(definition->zone, zone) != 0)

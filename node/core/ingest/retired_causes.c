@@ -200,7 +200,7 @@ static bool has_lost_tasks(const struct collection *of)
     const struct jobs *jobs = of->ingest->jobs;
     if (of->trigger->kind != DEFINITION_AFTER)
         return false;
-    for (size_t i = 0; i < jobs->count; i++)
+    JOBS_FOR_EACH (i, jobs)
         if (follows_own_task(of, jobs->items[i]) &&
             (of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || is_still_followed(of, jobs->items[i])))
             return false;

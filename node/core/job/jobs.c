@@ -167,6 +167,16 @@ bool jobs_is_fanout(const struct job *job, const struct node_id *target)
     return job && job->spec.fanout_kind && node_id_is_zero(target);
 }
 
+size_t jobs_decoded_count(const struct jobs *jobs)
+{
+    return jobs->self->table.decoded->count;
+}
+
+void jobs_rewind_decoded(const struct jobs *jobs, size_t count)
+{
+    table_job_cache_rewind(jobs->self->table.decoded, count);
+}
+
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job)
 {
     if (job->former)

@@ -395,9 +395,19 @@ size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 
 struct table_job *jobs_row(const struct jobs *jobs, const char *name); // job table row, or NULL
-// Returns the job's definition, or NULL if the job is deleted. Do not keep the pointer: see
-// table_job_definition().
+// Returns the job's definition, or NULL if the job is deleted. The pointer is valid until the job's records
+// change or core_step() returns. One that is obtained within JOBS_FOR_EACH is valid for that iteration.
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job);
+
+// Loops `index` over jobs->items. After each iteration it frees the definitions that were decoded in it and
+// that the cache has no space for, so that a pass over 100,000 jobs does not hold them all in memory.
+#define JOBS_FOR_EACH(index, jobs)                                                                           \
+    for (size_t index = 0, index##_decoded = jobs_decoded_count(jobs); (index) < (jobs)->count;              \
+         jobs_rewind_decoded(jobs, index##_decoded), (index)++)
+// The two halves of JOBS_FOR_EACH, for other long loops. See table_job_cache_rewind().
+size_t jobs_decoded_count(const struct jobs *jobs);
+void jobs_rewind_decoded(const struct jobs *jobs, size_t count);
+
 // Returns the job's retention policy. A deleted job keeps all history for the default retention period.
 struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 

@@ -10,7 +10,7 @@ struct node_id;
 
 // Returns what a row is worth, given its signer. This node's own rows count, and so do a peer's rows other
 // than claims, results and skip records. A worker's row is SIGNER_NOT_YET if only a version of the job that
-// this node lacks could select it. May evict a definition from the cache (jobs_definition()).
+// this node lacks could select it.
 enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row *row);
 // Returns true if the row is a ledger item that a worker other than this node signed. A former peer's rows
 // are judged as a peer's until it must have heard of its new role (ledger/record_signer.h).

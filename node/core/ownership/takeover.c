@@ -341,7 +341,7 @@ void takeover_cancel_repeat(struct job *job)
 
 void takeover_drop_all(struct takeovers *takeovers)
 {
-    for (size_t i = 0; i < takeovers->jobs->count; i++)
+    JOBS_FOR_EACH (i, takeovers->jobs)
         if (takeovers->jobs->items[i]->ownership.role != OWNER_STATE_NONE ||
             takeovers->jobs->items[i]->ownership.is_executor)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
@@ -357,7 +357,7 @@ void takeover_reacquire(struct takeovers *takeovers, struct job *job)
 
 void takeover_repeat_all(struct takeovers *takeovers)
 {
-    for (size_t i = 0; i < takeovers->jobs->count; i++) {
+    JOBS_FOR_EACH (i, takeovers->jobs) {
         struct job *job = takeovers->jobs->items[i];
         if (job->ownership.role != OWNER_STATE_NONE && !(job->row && job->spec.is_per_node))
             takeover_reacquire(takeovers, job);

@@ -110,7 +110,7 @@ bool takeover_is_overtaken(const struct takeovers *takeovers, const struct job *
 
 void takeover_on_return(struct takeovers *takeovers, const struct node_id *id)
 {
-    for (size_t i = 0; i < takeovers->jobs->count; i++) {
+    JOBS_FOR_EACH (i, takeovers->jobs) {
         struct job *job = takeovers->jobs->items[i];
         if (job->ownership.role == OWNER_STATE_NONE || !job->row || job->spec.is_per_node)
             continue;
@@ -123,7 +123,7 @@ void takeover_on_return(struct takeovers *takeovers, const struct node_id *id)
 
 void takeover_on_stall(struct takeovers *takeovers, const struct node_id *id)
 {
-    for (size_t i = 0; i < takeovers->jobs->count; i++) {
+    JOBS_FOR_EACH (i, takeovers->jobs) {
         struct job *job = takeovers->jobs->items[i];
         if (job->row && !job->spec.is_per_node && relies_on(takeovers, job, id))
             takeover_reacquire(takeovers, job);

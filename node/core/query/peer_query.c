@@ -278,7 +278,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     AUTO_FREE struct message_health *latest = base_alloc(PEER_QUERY_LATEST_COUNT, sizeof *latest);
     struct message_reply reply = {.latest = latest};
     const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         const struct job *job = ingest->jobs->items[i];
         struct health_check check;
         if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0) ||

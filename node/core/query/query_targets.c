@@ -263,7 +263,7 @@ static bool ask_involved(struct ingest *ingest, struct answer *answer, const str
 {
     const bool has_others = has_unmetered_replicas(ingest);
     size_t score_count = 0;
-    for (size_t i = 0; i < ingest->jobs->count; i++) {
+    JOBS_FOR_EACH (i, ingest->jobs) {
         const struct job *job = ingest->jobs->items[i];
         const bool has_tasks = job->spec.is_per_node || job->spec.fanout_kind;
         if (!job->row || transient_is_job(job->name) ||

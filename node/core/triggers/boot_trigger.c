@@ -30,7 +30,7 @@ void triggers_ready(struct schedule *schedule)
         job->events.awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
                                   due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_BOOT);
     }
-    for (size_t i = 0; i < schedule->jobs->count; i++)
+    JOBS_FOR_EACH (i, schedule->jobs)
         triggers_watch_files(schedule, schedule->jobs->items[i]);
 }
 
@@ -62,7 +62,7 @@ void triggers_finish_boot(struct schedule *schedule)
     struct trigger_check *check = &schedule->sources->check;
     if (!check->is_boot_new)
         return;
-    for (size_t i = 0; i < schedule->jobs->count; i++)
+    JOBS_FOR_EACH (i, schedule->jobs)
         if (schedule->jobs->items[i]->events.awaits_boot)
             return;
     check->is_boot_new = false;

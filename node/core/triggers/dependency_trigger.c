@@ -146,8 +146,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 
-// Checks one result of an upstream job against each of `job`'s triggers. The job's definition is looked up
-// again for each trigger, because starting a run may evict it from the cache.
+// Checks one result of an upstream job against each of `job`'s triggers.
 static void match_result(struct rate_scan *scan, const struct completions_view *view, size_t newest)
 {
     struct schedule *schedule = scan->schedule;

@@ -60,7 +60,7 @@ void triggers_tick(struct schedule *schedule)
     if (!check->check_ms || schedule->self->now_ms < check->check_ms)
         return;
     check->check_ms = 0;
-    for (size_t i = 0; i < schedule->jobs->count; i++)
+    JOBS_FOR_EACH (i, schedule->jobs)
         triggers_scan(schedule, schedule->jobs->items[i]);
 }
 

@@ -555,6 +555,11 @@ static void only_recently_used_definitions_stay_cached(void **state)
             assert_string_equal(definition->name, name);
             assert_ptr_equal(table_definition(&fx.table, job(name)), definition);
         }
+    assert_int_equal(fx.table.decoded->count, COUNT); // no lookup has freed the result of another
+    table_job_cache_rewind(fx.table.decoded, COUNT - 2);
+    assert_int_equal(fx.table.decoded->count, COUNT - 2);
+    assert_non_null(job("job-0")->decoded);
+    table_job_cache_trim(fx.table.decoded);
     assert_int_equal(fx.table.decoded->count, TABLE_JOB_DECODED_COUNT_MAX);
     assert_null(job("job-0")->decoded);
     assert_non_null(job("job-20")->decoded);

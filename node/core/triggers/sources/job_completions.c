@@ -87,7 +87,7 @@ void completions_refresh(struct trigger_sources *sources)
         return;
     store->is_stale = false;
     clear_downstreams(store);
-    for (size_t i = 0; i < sources->jobs->count; i++) {
+    JOBS_FOR_EACH (i, sources->jobs) {
         struct job *job = sources->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;

@@ -140,11 +140,8 @@ static bool is_manual(const struct group *group)
 static void find_local_origins(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
                                const struct job *ret_origins[LIMIT_UPSTREAM_COUNT_MAX])
 {
-    for (size_t i = 0; job->spec.is_per_node; i++) {
-        // The lookup is repeated so that the searches cannot evict the definition from the cache
-        const struct upstream_trigger of = completions_trigger(sources, job, trigger);
-        if (of.window || i == of.trigger->job_count)
-            break;
+    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
+    for (size_t i = 0; job->spec.is_per_node && !of.window && i < of.trigger->job_count; i++) {
         const struct definition_trigger single = {
             .kind = DEFINITION_AFTER, .jobs = &of.trigger->jobs[i], .job_count = 1};
         ret_origins[i] = local_cause_find_origin(sources->jobs, &single, &sources->self->id);

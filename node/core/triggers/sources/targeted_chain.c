@@ -56,14 +56,13 @@ static bool is_listed(const struct job_list *list, const struct job *job)
 static void add_upstreams(struct job_list *list, const struct jobs *jobs, const struct job *job, size_t index,
                           const struct node_id *node)
 {
-    for (size_t i = 0; i < jobs->count; i++) {
+    const struct definition_trigger *trigger = &jobs_definition(jobs, job)->triggers[index];
+    if (trigger->kind != DEFINITION_AFTER)
+        return;
+    JOBS_FOR_EACH (i, jobs) {
         const struct job *upstream = jobs->items[i];
         if (!upstream->row || !upstream->spec.is_per_node)
             continue;
-        // The lookup is repeated because jobs_runs_on() may evict the definition from the cache
-        const struct definition_trigger *trigger = &jobs_definition(jobs, job)->triggers[index];
-        if (trigger->kind != DEFINITION_AFTER)
-            return;
         if (upstream_is_named(trigger, job->name, upstream->name, upstream->spec.is_hook) &&
             !is_listed(list, upstream) && jobs_runs_on(jobs, upstream, node))
             *APPEND(list->items, list->count, list->capacity) = upstream;

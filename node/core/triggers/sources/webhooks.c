@@ -232,7 +232,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
     struct webhooks *old = &sources->webhooks;
     struct webhooks list = {
         .generation = old->generation + 1, .trust_generation = trust_generation, .log_ms = old->log_ms};
-    for (size_t i = 0; i < sources->jobs->count; i++) {
+    JOBS_FOR_EACH (i, sources->jobs) {
         const struct job *job = sources->jobs->items[i];
         if (!job->row || !job->spec.has_webhook)
             continue;
