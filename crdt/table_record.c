@@ -32,6 +32,18 @@ static int read_seen(const struct definition *definition, struct arena *arena,
     return 0;
 }
 
+static uint64_t schedule_tag_of(const struct definition *definition)
+{
+    const struct hash settings = definition_schedule(definition);
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-schedule-tag-1");
+    hasher_add(&hasher, settings.b, sizeof settings.b);
+    hasher_add_u64(&hasher, definition->schedule_version);
+    hasher_add_u64(&hasher, definition->since);
+    const struct hash tag = hasher_finish(&hasher);
+    return bytes_load(tag.b, sizeof(uint64_t));
+}
+
 static int read_definition(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct definition definition;
@@ -43,6 +55,7 @@ static int read_definition(struct bytes body, struct arena *arena, struct table_
     memcpy(fields->user, definition.user, NAME_SIZE);
     fields->incarnation = definition.incarnation;
     fields->version = definition.version;
+    fields->schedule_tag = schedule_tag_of(&definition);
     fields->where = definition.where;
     fields->priority = definition_priority(&definition);
     fields->stamp = definition.stamp;
@@ -181,6 +194,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     record->stamp = fields->stamp;
     record->incarnation = fields->incarnation;
     record->version = fields->version;
+    record->schedule_tag = fields->schedule_tag;
     record->authority_number = fields->authority_number;
     record->until_ms = fields->until_ms;
     record->expires_ms = fields->expires_ms;

@@ -27,6 +27,9 @@ struct table_record {
     uint64_t stamp;
     uint64_t incarnation;
     uint64_t version; // version of a definition or secret; 0 for other kinds
+    // Identifies a definition's schedule: a hash of its settings, its version and its start. The schedule
+    // version alone does not, because concurrent edits give different schedules the same number.
+    uint64_t schedule_tag;
     uint64_t authority_number;
     // When a pause ends, or the latest time at which a requested run may start; 0 if there is no limit
     int64_t until_ms;
@@ -55,6 +58,7 @@ struct table_record_fields {
     uint32_t priority;    // priority of a definition
     uint64_t incarnation;
     uint64_t version;
+    uint64_t schedule_tag;
     uint64_t stamp;
     uint64_t authority_number;
     int64_t until_ms;

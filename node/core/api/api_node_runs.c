@@ -79,6 +79,10 @@ static struct firing firing_of(const struct api *api, const struct history_item 
                                   : stamp_wall_ms(job->spec.since) + GRACE_MS;
     if (!is_current && key->due_ms)
         return (struct firing){at_ms, closed_ms, due_has_calendar(trigger)};
+    // A time that is not due comes from a concurrent edit that has lost, so no further node will run it
+    const struct due *calendar = is_current ? job->triggers[key->trigger].compiled : NULL;
+    if (key->due_ms && !(calendar && due_is(calendar, key->due_ms)))
+        return separate;
     const int64_t latest_ms = is_current ? misfire_latest_ms(api->ingest->schedule, job, key) : INT64_MAX;
     if (latest_ms != INT64_MAX)
         return (struct firing){at_ms, latest_ms, true};

@@ -257,9 +257,9 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
         outcomes_end_per_node(job);
 }
 
-// Passes over the due times before an edit that made a per-node job select this node. The cursors are written
-// at once, because after a restart nothing else shows that the node was not selected before.
-static void skip_unselected_past(struct ingest *ingest, struct job *job, uint64_t since)
+// Passes over the due times up to the stamp `since`, because the schedule did not apply on this node then.
+// The cursors are written at once, because after a restart nothing else shows that.
+static void pass_over(struct ingest *ingest, struct job *job, uint64_t since)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         struct trigger_state *state = &job->triggers[i];
@@ -271,12 +271,59 @@ static void skip_unselected_past(struct ingest *ingest, struct job *job, uint64_
     }
 }
 
+// Returns true if the job's trigger states were made for the schedule of the row's active definition. The
+// number of triggers is compared too, so that no array access depends on a hash of 64 bits.
+static bool has_schedule(const struct ingest *ingest, const struct job *job, struct table_job *row)
+{
+    return job->row && job->incarnation == row->incarnation &&
+           job->spec.schedule_tag == row->active->schedule_tag &&
+           job->trigger_count == table_definition(&ingest->self->table, row)->trigger_count;
+}
+
+// Returns the stamp up to which this node has followed the job's new schedule before, or 0. A concurrent edit
+// or a revocation can undo the edit or deletion that ended a schedule. Its past must not be caught up then.
+static uint64_t followed_until(const struct job *job, const struct definition *definition)
+{
+    const struct table_record *active = job->row->active;
+    bool is_back = definition->schedule_version < job->spec.schedule_version;
+    uint64_t deleted = 0;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));) {
+        is_back |= record != active && record->schedule_tag == active->schedule_tag;
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == active->incarnation + 1)
+            deleted = record->stamp;
+    }
+    return deleted ? deleted : is_back && job->spec.schedule_version ? job->spec.since : 0;
+}
+
+// Leaves the past due times of a schedule that arrives late to a query of the fleet. They may have run in
+// another partition, and this node's takeover has asked only about the schedule that it knew then.
+static void hold_past(struct ingest *ingest, struct job *job)
+{
+    const int64_t wall_ms = ingest->self->wall_ms;
+    if (job->spec.is_per_node || job->ownership.role == OWNER_STATE_NONE ||
+        stamp_wall_ms(job->spec.since) > wall_ms - EVIDENCE_RETURN_MS)
+        return;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        open_hold_until(ingest->jobs, job, &job->triggers[i], wall_ms);
+}
+
+static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition)
+{
+    const uint64_t followed = followed_until(job, definition);
+    job->spec.schedule_version = definition->schedule_version;
+    job->spec.schedule_tag = job->row->active->schedule_tag;
+    job->spec.signed_since = definition->since;
+    job->spec.since = effective_since(ingest, definition->since);
+    reset_triggers(ingest, job, definition);
+    if (ingest->self->is_ready && followed > job->spec.since)
+        pass_over(ingest, job, followed);
+}
+
 static void apply_definition(struct ingest *ingest, struct job *job, struct table_job *row)
 {
     const struct definition *definition = table_definition(&ingest->self->table, row);
     bool is_new_incarnation = job->incarnation != row->incarnation;
-    bool is_new_schedule =
-        is_new_incarnation || !job->row || job->spec.schedule_version != definition->schedule_version;
+    bool is_new_schedule = !has_schedule(ingest, job, row);
     bool is_new = is_new_schedule || !hash_equal(&job->spec.definition_id, &row->active->id.hash);
     bool was_anywhere = job->spec.runs_anywhere;
     if (is_new_incarnation) {
@@ -289,6 +336,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         evidence_reset(job);
         open_forget(ingest->jobs, job);
         job->incarnation = row->incarnation;
+        job->spec.schedule_version = 0;
         runs_recount(ingest->runs, job);
         takeover_restore(ingest->takeovers, job);
     }
@@ -298,7 +346,6 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->row = row;
     job->spec.definition_id = row->active->id.hash;
     job->spec.signer = table_record_signer(row->active);
-    job->spec.schedule_version = definition->schedule_version;
     job->spec.has_webhook = definition->webhook.gateways != NULL;
     webhooks_on_job(&ingest->sources->webhooks, job);
     job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
@@ -314,18 +361,17 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     job->spec.fanout_kind = (uint8_t)definition->fanout.kind;
     job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
                               !definition->need_count && !definition->secret_count;
-    if (is_new_schedule) {
-        job->spec.signed_since = definition->since;
-        job->spec.since = effective_since(ingest, definition->since);
-        reset_triggers(ingest, job, definition);
-    }
+    if (is_new_schedule)
+        begin_schedule(ingest, job, definition);
     if (is_new && !is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
         !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
-        skip_unselected_past(ingest, job, jobs_definition(ingest->jobs, job)->nodes_since);
+        pass_over(ingest, job, definition->nodes_since); // the edit has selected this node
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
     if (is_new || job->spec.is_denied)
         compile_all(ingest, job);
     check_runnable(ingest, job);
+    if (is_new_schedule)
+        hold_past(ingest, job);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
         anti_entropy_recheck(ingest->ledger);
 }
@@ -350,8 +396,9 @@ static int64_t schedule_end_ms(const struct ingest *ingest, const struct job *jo
 {
     if (row->active && row->incarnation == job->incarnation) {
         const struct definition *definition = table_definition(&ingest->self->table, row);
-        bool is_same = definition->schedule_version == job->spec.schedule_version;
-        return is_same ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), ingest->self->wall_ms);
+        return has_schedule(ingest, job, row)
+                   ? INT64_MAX
+                   : MIN_OF(stamp_wall_ms(definition->since), ingest->self->wall_ms);
     }
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         if (record->kind == TABLE_RECORD_DELETE && record->incarnation == job->incarnation + 1)

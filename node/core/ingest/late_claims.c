@@ -17,7 +17,7 @@
 
 // --- deferring ---
 
-static void note_deferred(struct job *job, int64_t due_ms)
+void late_claims_note_deferred(struct job *job, int64_t due_ms)
 {
     job->late.since_ms = job->late.has_deferred ? MIN_OF(job->late.since_ms, due_ms) : due_ms;
     job->late.has_deferred = true;
@@ -56,7 +56,7 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
         job->late.needs_outcomes = true;
         return false;
     }
-    note_deferred(job, claim->occurrence.due_ms);
+    late_claims_note_deferred(job, claim->occurrence.due_ms);
     return true;
 }
 
@@ -132,7 +132,7 @@ static void defer_stale(struct ingest *ingest, struct job *job)
         const struct attempts_key key = job->attempts.items[i].key;
         if (!is_stale(ingest, job, &job->attempts.items[i]))
             continue;
-        note_deferred(job, key.due_ms);
+        late_claims_note_deferred(job, key.due_ms);
         attempts_remove(&job->attempts, &key);
     }
 }

@@ -19,6 +19,7 @@
 #define NODE_CORE_INGEST_LATE_CLAIMS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct event_row;
 struct ingest;
@@ -39,6 +40,9 @@ enum late_claims_source {
 // Decides on a valid claim of `job`. Returns true if it is deferred and must not enter the attempt table.
 bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum late_claims_source source);
+// Notes that a stored claim for the due times from `due_ms` on is not in the attempt table, so that it is
+// read again.
+void late_claims_note_deferred(struct job *job, int64_t due_ms);
 // Starts the disk queries that late claims have made necessary. Call once per second for each job.
 void late_claims_tick(struct ingest *ingest, struct job *job);
 

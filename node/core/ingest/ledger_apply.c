@@ -15,6 +15,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
@@ -146,7 +147,8 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
     bool is_for_one =
         node_id_equal(&claim->executor, signer) || (claim->count == 1 && !job->spec.is_per_node);
     return claim->epoch.number && node_id_equal(&claim->epoch.node, signer) && is_for_one &&
-           is_in_time(claim) && is_due(job, claim) && names_its_run(claim);
+           is_in_time(claim) && (is_due(job, claim) || run_version_may_be_rival(job, &claim->definition)) &&
+           names_its_run(claim);
 }
 
 // Returns the bit set of the job's `after` triggers. Evictions from memory are recorded only for runs of
@@ -304,6 +306,14 @@ static void correct_times(const struct ingest *ingest, struct job *job, int64_t 
         attempts_clamp_times(&job->attempts, ingest->self->wall_ms);
 }
 
+// Returns true if the job's calendar has the claim's due times, so that the owner will come to them by
+// itself.
+static bool is_in_calendar(struct job *job, const struct ledger_claim *claim)
+{
+    const struct trigger_state *state = trigger_of(job, &claim->occurrence);
+    return state && state->compiled && is_due(job, claim);
+}
+
 static void apply_claim(struct ingest *ingest, struct job *job, const struct event_row *row,
                         enum late_claims_source source)
 {
@@ -326,10 +336,15 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
     if (is_own || is_valid_signer(ingest, &row->signer))
         takeover_note_epoch(ingest->takeovers, job, &claim.epoch);
     claim.count = claimed_count(ingest, job, &claim, &row->signer);
+    if (claim.count < row->is.claim.count && !is_in_calendar(job, &row->is.claim))
+        late_claims_note_deferred(job, claim.occurrence.due_ms);
     if (!is_deferred)
         attempts_claim(&job->attempts, &claim);
     correct_times(ingest, job, claim.at_ms);
     if (ingest->self->is_ready && ledger_epoch_compare(&claim.epoch, &job->ownership.promised) != 0)
+        return;
+    // The claim of a concurrent edit that has lost needs an outcome, but says nothing about this schedule
+    if (run_version_may_be_rival(job, &claim.definition) && !is_due(job, &row->is.claim))
         return;
     // By our zone rules, the claim may stand for an earlier due time than the one that it names.
     struct ledger_occurrence first = claim.occurrence;

@@ -131,6 +131,16 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
     *SORTED_INSERT(retired->items, retired->count, retired->capacity, at) = item;
 }
 
+// Takes the job's current schedule off the list. It is there if the edit that replaced it has lost to
+// another.
+static void reinstate(struct retired_schedules *retired, const struct retired_item *current)
+{
+    struct retired_item *item =
+        retired_find(retired, current->job, current->incarnation, current->schedule_version);
+    if (item)
+        retired_remove(retired, item);
+}
+
 enum { ANY_VERSION = 0 };
 
 static bool has_definition(const struct table_job *row, uint64_t incarnation, uint64_t version)
@@ -235,6 +245,8 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
                 add_item(ingest, &item, job);
+            else
+                reinstate(&ingest->retired, &item);
             until_ms = MIN_OF(until_ms, item.since_ms);
             // The end of an older schedule is known: it is the start of the next one
             item.is_end_unknown = false;

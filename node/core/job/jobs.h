@@ -163,6 +163,7 @@ struct job_spec {
     struct hash definition_id;
     struct node_id signer;
     uint64_t schedule_version;
+    uint64_t schedule_tag; // see struct table_record
     // Timestamp at which the schedule starts; earlier due times never run (see jobs_on_time_jump())
     uint64_t since;
     // The schedule's start as written in the definition. Differs from `since` if the signer's clock was far

@@ -181,11 +181,10 @@ int64_t open_add_range(struct job *job, const struct trigger_state *state, int64
     return item.last_ms;
 }
 
-void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms)
+void open_hold_until(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms)
 {
-    const int64_t horizon_ms = evidence_horizon_ms(jobs, job), after_ms = state->cursor.decided_ms;
-    const int64_t last_ms =
-        horizon_ms > after_ms ? open_add_range(job, state, after_ms, MIN_OF(horizon_ms - 1, until_ms)) : 0;
+    const int64_t after_ms = state->cursor.decided_ms,
+                  last_ms = open_add_range(job, state, after_ms, until_ms);
     if (!last_ms)
         return;
     // A blocked job is extended due time by due time, so join the new range to the one that it follows
@@ -201,6 +200,13 @@ void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_stat
     if (job->open->is_unwritten)
         write_list(jobs, job);
     cursor_advance(&state->cursor, last_ms);
+}
+
+void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms)
+{
+    const int64_t horizon_ms = evidence_horizon_ms(jobs, job);
+    if (horizon_ms > state->cursor.decided_ms)
+        open_hold_until(jobs, job, state, MIN_OF(horizon_ms - 1, until_ms));
 }
 
 bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_key *key, int64_t at_ms,

@@ -50,8 +50,9 @@ struct open_occurrences {
     size_t next;                     // index of the next item to query in the current review
 };
 
-// Lists the trigger's unhandled due times before the horizon, up to `until_ms`, and moves the cursor past
-// them.
+// Lists the trigger's unhandled due times up to `until_ms`, and moves the cursor past them.
+void open_hold_until(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms);
+// Like open_hold_until(), but only for the due times before the horizon.
 void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms);
 // Returns true if an event or run request that arose at `at_ms` and has no record may have run, and lists it.
 bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_key *key, int64_t at_ms,

@@ -23,11 +23,6 @@ struct subject { // the attempt for which a version is wanted
     uint32_t attempt;
 };
 
-bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key)
-{
-    return key->trigger == OCCURRENCE_RUN_REQUEST || key->schedule_version == job->spec.schedule_version;
-}
-
 static const struct attempt *latest_attempt(const struct attempts_row *due)
 {
     const struct attempt *latest = due ? attempts_find_fanout(due) : NULL;
@@ -48,6 +43,75 @@ static const struct attempt *find_precedent(const struct job *job, const struct 
     if (!found && jobs_is_task(job, &key->target))
         found = latest_attempt(attempts_find(&job->attempts, &parent));
     return found ? found : latest_attempt(due);
+}
+
+// Returns a hash of what a run of the trigger depends on: the placement, and the trigger unless it has due
+// times.
+static struct hash hash_shape(const struct definition *definition, uint16_t trigger)
+{
+    const bool has_cause =
+        trigger < definition->trigger_count && !due_has_calendar(&definition->triggers[trigger]);
+    return definition_schedule(
+        &(struct definition){.triggers = has_cause ? &definition->triggers[trigger] : NULL,
+                             .trigger_count = has_cause,
+                             .spread = definition->spread,
+                             .fanout = definition->fanout});
+}
+
+static const struct table_record *find_definition(const struct job *job, const struct hash *id)
+{
+    for (const struct table_record *record = NULL;
+         job->row && (record = table_job_next_record(job->row, record));)
+        if (record->kind == TABLE_RECORD_DEFINITION && hash_equal(&record->id.hash, id))
+            return record;
+    return NULL;
+}
+
+bool run_version_may_be_rival(const struct job *job, const struct hash *id)
+{
+    if (hash_is_zero(id) || hash_equal(id, &job->spec.definition_id))
+        return false;
+    const struct table_record *record = find_definition(job, id);
+    return !record || record->schedule_tag != job->spec.schedule_tag;
+}
+
+// Returns true if the current schedule would have produced the occurrence, which was claimed under `rival`.
+// That record is NULL if this node lacks it, and then only the due time can be checked.
+static bool is_shared_with(const struct job *job, const struct attempts_key *key,
+                           const struct table_record *rival)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct trigger_state *state = &job->triggers[key->trigger];
+    const struct attempts_row *due = attempts_find(&job->attempts, key);
+    const int64_t since_ms = stamp_wall_ms(job->spec.since);
+    struct definition current, other;
+    if (hash_is_zero(&key->cause)) {
+        const bool is_due = state->compiled
+                                ? due_is(state->compiled, key->due_ms) || local_due_shift_ms(job, key)
+                                : state->end_period_ms && key->due_ms >= since_ms + state->end_period_ms;
+        if (!is_due)
+            return false;
+    } else if (rival && !(due && due->root.time_ms > since_ms)) {
+        return false;
+    }
+    if (!rival || !job->row->active)
+        return true;
+    table_record_definition(job->row->active, &arena, &current);
+    table_record_definition(rival, &arena, &other);
+    const struct hash shape = hash_shape(&current, key->trigger),
+                      other_shape = hash_shape(&other, key->trigger);
+    return hash_equal(&shape, &other_shape);
+}
+
+bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key)
+{
+    if (key->trigger == OCCURRENCE_RUN_REQUEST)
+        return true;
+    if (key->schedule_version != job->spec.schedule_version || key->trigger >= job->trigger_count)
+        return false;
+    const struct attempt *precedent = find_precedent(job, key);
+    return !precedent || !run_version_may_be_rival(job, &precedent->definition) ||
+           is_shared_with(job, key, find_definition(job, &precedent->definition));
 }
 
 static bool has_tasks(const struct job *job, const struct attempts_key *key)

@@ -47,7 +47,11 @@ struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
 // Returns the number of the job's version `id` if an edit made it after `triggered_ms`, otherwise 0.
 uint64_t run_version_number_if_later(const struct jobs *jobs, const struct job *job, const struct hash *id,
                                      int64_t triggered_ms);
+// Returns true if the job's definition `id` is unknown, or has another schedule than the current one.
+bool run_version_may_be_rival(const struct job *job, const struct hash *id);
 // Returns true if the occurrence belongs to the job's current schedule. A manual run belongs to every one.
+// The loser of concurrent edits can have the same schedule version as the winner. An occurrence that was
+// claimed under it belongs to the current schedule only if that schedule would have produced it too.
 bool run_version_is_of_schedule(const struct job *job, const struct attempts_key *key);
 
 // Finds a version with the schedule that the occurrence belongs to, whether or not the run can continue, and

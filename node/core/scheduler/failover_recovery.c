@@ -201,6 +201,25 @@ static bool may_repeat(const struct schedule *schedule, const struct job *job, c
            attempts_last_attempt(due) < retry_attempts_max(definition);
 }
 
+// Returns why a time that was claimed ahead is not due after all, or NULL: its schedule no longer applied
+// when it came, or a run that its claimant did not know of has restarted its fixed delay.
+static const char *why_not_due(const struct job *job, const struct attempts_key *key)
+{
+    if (!hash_is_zero(&key->cause) || jobs_is_task(job, &key->target))
+        return NULL;
+    if (!run_version_is_of_schedule(job, key))
+        return key->due_ms > stamp_wall_ms(job->spec.since) ? REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM)
+                                                            : NULL;
+    const int64_t delay_ms =
+        key->trigger < job->trigger_count ? job->triggers[key->trigger].end_period_ms : 0;
+    for (size_t i = 0; delay_ms && i < job->attempts.count; i++) {
+        const struct attempt *ended = attempts_last_ended(&job->attempts.items[i]);
+        if (ended && ended->has_started && ended->ended_ms > key->due_ms - delay_ms)
+            return REASON_CONST(REPLACED);
+    }
+    return NULL;
+}
+
 // Returns the final status to record for the due time, or LEDGER_OPEN if it should be claimed again.
 static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
                                          const struct attempts_row *due, const struct plan *plan)
@@ -217,6 +236,8 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
         return LEDGER_LOST;
     if (plan->may_have_run && (is_too_late || !may_repeat(schedule, job, due, plan)))
         return LEDGER_LOST;
+    if (!plan->may_have_run && plan->attempt == 1 && why_not_due(job, &plan->key))
+        return LEDGER_SKIPPED;
     if (!has_version || is_too_late || attempts_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
     return !plan->queued_ms && plan->attempt == 1 && recovery_is_superseded(schedule, job, &plan->key)
@@ -237,6 +258,8 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     assert(plan->open || plan->attempt > 1);
     if (status == LEDGER_CANCELLED)
         reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
+    else if (status == LEDGER_SKIPPED)
+        reason_append(&reason, why_not_due(job, &plan->key));
     else if (plan->is_quarantined && node_id_equal(&plan->crashed.ids[0], &plan->crashed.ids[1]))
         reason = reason_make(REASON_RETRY_QUARANTINED_ON_NODE,
                              fleet_node_name(schedule->fleet, &plan->crashed.ids[0]), CRASH_REPEAT_COUNT);
@@ -324,13 +347,12 @@ static int64_t plausible_ms(const struct schedule *schedule, int64_t at_ms)
 // Returns true if the scheduler has not reached this due time yet, that is, the due time lies after its
 // trigger's cursor. A claim for such a due time arrived after this node had promised the job to a new owner,
 // so it reserves nothing. The due time will be claimed as usual, unless it is due only by another node's
-// zone rules.
+// zone rules, or is that of a fixed delay, which waits for every open claim.
 static bool is_undecided(const struct job *job, const struct attempts_key *key)
 {
-    for (size_t i = 0; i < job->trigger_count; i++)
-        if (job->triggers[i].trigger == key->trigger && job->spec.schedule_version == key->schedule_version)
-            return key->due_ms > job->triggers[i].cursor.decided_ms && !local_due_shift_ms(job, key);
-    return false;
+    return key->trigger < job->trigger_count && run_version_is_of_schedule(job, key) &&
+           !job->triggers[key->trigger].end_period_ms &&
+           key->due_ms > job->triggers[key->trigger].cursor.decided_ms && !local_due_shift_ms(job, key);
 }
 
 // Adjusts the recovery plan for a task, which is one part of a fan-out run. A task is never too late to
