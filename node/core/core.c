@@ -17,6 +17,7 @@
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_server.h"
@@ -97,6 +98,10 @@ static void load_row(struct core *core, const struct event_row *row)
         return;
     }
     ingest_retry(&core->ingest);
+    if (row->kind == EVENT_ROW_LIST) {
+        low_water_load(&core->jobs, row->is.list);
+        return;
+    }
     if (row->kind != EVENT_ROW_META && !row->index)
         verified_records_add(&core->self.verified, row->envelope);
     if (row->kind != EVENT_ROW_META)

@@ -55,7 +55,8 @@ struct list {
     size_t *count;
     size_t item_size, wire_size, max_count;
     item_layout *layout;
-    bool is_counted; // the list has as many items as an earlier list, so its count is not encoded
+    size_t trailer_size; // bytes per item that the message may need after the list
+    bool is_counted;     // the list has as many items as an earlier list, so its count is not encoded
 };
 
 static void *alloc_list(struct wire *wire, struct arena *arena, const struct list *list, uint32_t count)
@@ -103,7 +104,7 @@ static size_t write_list(struct buffer *out, const struct list *list)
     for (; written < MIN_OF(*list->count, (size_t)MESSAGE_LIST_MAX); written++) {
         size_t before = out->size;
         list->layout(&wire, NULL, items + written * list->item_size);
-        if (written && out->size - start > LIMIT_STREAM_FRAME_SIZE_MAX) {
+        if (written && out->size - start + (written + 1) * list->trailer_size > LIMIT_STREAM_FRAME_SIZE_MAX) {
             out->size = before;
             break;
         }
@@ -452,13 +453,24 @@ int message_promise_decode(struct bytes body, struct arena *arena, struct messag
     transcode_list(&wire, arena, &list);
     if (!wire_is_valid(&wire) || !promise.count)
         return MESSAGE_MALFORMED;
+    const bool has_marks = wire.reader.rest.size >= promise.count * sizeof(uint64_t);
+    for (size_t i = 0; i < promise.count; i++)
+        promise.jobs[i].low_water_ms = has_marks ? (int64_t)reader_u64(&wire.reader) : 0;
     *ret = promise;
     return 0;
 }
 
 size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out)
 {
-    return write_list(out, &(struct list)LIST(jobs, count, 0, 0, promise_job));
+    struct list list = LIST(jobs, count, 0, 0, promise_job);
+    list.trailer_size = sizeof(uint64_t);
+    const size_t written = write_list(out, &list);
+    bool has_marks = false;
+    for (size_t i = 0; i < written; i++)
+        has_marks |= jobs[i].low_water_ms != 0;
+    for (size_t i = 0; has_marks && i < written; i++)
+        buffer_add_u64(out, (uint64_t)jobs[i].low_water_ms);
+    return written;
 }
 
 // ---- job health ----

@@ -304,6 +304,9 @@ struct message_promise_job {
     struct message_evidence evidence;
     struct message_open *open; // in the arena
     size_t open_count;
+    // The sender's low-water mark (node/core/job/low_water_mark.h), or 0. The marks follow the list of jobs,
+    // where 1.0.0 ignores them, and are left out if all are 0.
+    int64_t low_water_ms;
 };
 
 struct message_promise {

@@ -33,6 +33,7 @@ WRITERS = {
     "job.path_warning": ["node/core/scheduler/path_warning.c"],
     "job.vote_problem": ["node/core/scheduler/vote_wait.c"],
     "job.open": ["node/core/job/open_occurrences.c"],
+    "job.low_water_ms": ["node/core/job/low_water_mark.c"],
     "job.evidence": ["node/core/job/evidence.c"],
     "job_spec": ["node/core/ingest/job_compile.c"],
     "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/boot_trigger.c",

@@ -36,7 +36,7 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
-foreach(name catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers
+foreach(name concurrent_changes expired_history catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers
              hostile_worker profiles thousand overload at_most_once voter vote_crossings)
     target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
 endforeach()

@@ -168,8 +168,9 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
     struct history *history = &answer->history;
     const uint32_t limit = task_limit(api);
     history_sort(history);
-    // Beyond the limit, the replies may lack a record that exists
-    const int64_t since_ms = history->count >= limit ? history_time_ms(&history->items[limit - 1]) : 0;
+    // Beyond the limit and below the low-water mark, the replies may lack the record of a task that ran
+    const int64_t since_ms = MAX_OF(history->count >= limit ? history_time_ms(&history->items[limit - 1]) : 0,
+                                    answer->history_end.deleted_ms);
     bool is_any_over = false; // grouping adds a row for each node and run, so it is avoided where possible
     for (const struct history_item *row = history->items; row < history->items + history->count; row++)
         is_any_over = is_any_over || has_expired(api, job, row);

@@ -41,7 +41,7 @@ static size_t find_victim(const struct held_records *held)
     return oldest;
 }
 
-void held_add(struct held_records *held, const struct self *self, const struct event_row *row,
+void held_add(struct held_records *held, const struct jobs *jobs, const struct event_row *row,
               enum signer_verdict verdict)
 {
     for (size_t i = 0; i < held->count; i++)
@@ -54,8 +54,10 @@ void held_add(struct held_records *held, const struct self *self, const struct e
                               .index = row->index,
                               .signer = row->signer,
                               .verdict = verdict,
-                              .since_ms = self->now_ms,
-                              .is_from_startup = !self->is_loaded};
+                              .since_ms = jobs->self->now_ms,
+                              .is_unreported = !jobs->self->is_loaded ||
+                                               (verdict < SIGNER_NOT_YET &&
+                                                signer_was_unaware(jobs, row_job(row), &row->signer, row))};
     snprintf(item->job, sizeof item->job, "%s", row_job(row));
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
     held->size += item->envelope.size;
@@ -107,6 +109,6 @@ void held_release(struct held_records *held, const struct jobs *jobs,
 bool held_is_reported(const struct held_row *item, const struct self *self)
 {
     const struct directory_node *signer = directory_find(&self->directory, &item->signer);
-    return item->verdict < SIGNER_NOT_YET && !item->is_from_startup && signer && !signer->is_revoked &&
+    return item->verdict < SIGNER_NOT_YET && !item->is_unreported && signer && !signer->is_revoked &&
            self->now_ms - item->since_ms >= HELD_REPORT_MS;
 }

@@ -29,7 +29,8 @@ struct held_row {
     struct buffer envelope; // owned
     enum signer_verdict verdict;
     uint64_t since_ms, retry_ms; // monotonic times of arrival, and of the next check
-    bool is_from_startup;        // loaded from disk, so reported before the restart
+    // Loaded from disk, and so reported before the restart; or signed by a node that could not know better
+    bool is_unreported;
 };
 
 struct held_records {
@@ -40,7 +41,7 @@ struct held_records {
 
 void held_deinit(struct held_records *held);
 // Keeps a copy of the row, unless it is held already.
-void held_add(struct held_records *held, const struct self *self, const struct event_row *row,
+void held_add(struct held_records *held, const struct jobs *jobs, const struct event_row *row,
               enum signer_verdict verdict);
 // Removes the rows that count by now, and passes each to `apply`, which must not add rows. Call once per
 // second.

@@ -145,7 +145,7 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
 {
     int64_t decided_ms =
         ingest->self->is_ready || !is_ahead(ingest, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
-    decided_ms = MAX_OF(decided_ms, own_join_ms(ingest, job));
+    decided_ms = MAX_OF(MAX_OF(decided_ms, job->low_water_ms), own_join_ms(ingest, job));
     jobs_free_triggers(job);
     job->trigger_count = definition->trigger_count;
     job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);

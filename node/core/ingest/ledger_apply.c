@@ -493,7 +493,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         return;
     const enum signer_verdict verdict = judge_signer(ingest, row);
     if (!signer_counts(verdict)) {
-        held_add(&ingest->held, ingest->self, row, verdict);
+        held_add(&ingest->held, ingest->jobs, row, verdict);
         if (is_member && verdict == SIGNER_NOT_YET)
             note_blocked(ingest, row);
         return;

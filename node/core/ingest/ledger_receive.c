@@ -153,7 +153,7 @@ static void screen_item(void *context, const struct event_row *row)
     if (row->kind == EVENT_ROW_SEGMENT)
         worker_refuse(ingest->fleet, &row->signer, WORKER_SIGNED_RECORD, ENVELOPE_SEGMENT);
     else
-        held_add(&ingest->held, ingest->self, row, verdict);
+        held_add(&ingest->held, ingest->jobs, row, verdict);
 }
 
 bool ledger_receive_screen(struct ingest *ingest, const struct node_id *from, struct bytes record)

@@ -111,6 +111,12 @@ void settlement_tick_job(struct ingest *ingest, struct job *job)
         (void)query_items(ingest, job);
 }
 
+// Returns the highest low-water mark (job/low_water_mark.h) among the nodes that have answered.
+static int64_t low_water_ms(const struct job *job, const struct answer *answer)
+{
+    return MAX_OF(job->low_water_ms, answer->history_end.deleted_ms);
+}
+
 // --- events and run requests ---
 
 static void settle_cause(struct ingest *ingest, struct job *job, struct open_item *item,
@@ -119,7 +125,8 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
     const struct attempts_key key = open_key(item);
     const enum evidence_state state =
         evidence_judge(ingest->jobs, job, evidence_query_horizon_ms(ingest->jobs, job), item->first_ms);
-    bool is_found = false;
+    // The run for an expired cause below the mark may have been deleted, which counts like finding it
+    bool is_found = item->first_ms <= low_water_ms(job, answer) && ingest->self->wall_ms > item->last_ms;
     for (size_t i = 0; i < answer->history.count; i++)
         is_found |= strcmp(answer->history.items[i].job, job->name) == 0;
     // If it has not run, a former owner can only wait for it to run or expire. The wait doubles with the age
@@ -181,20 +188,6 @@ static bool covers_earlier(const struct history_item *due)
     return (is_claimed && history_status(due) != LEDGER_OPEN) || due->skip != LEDGER_OPEN;
 }
 
-// Returns the time up to which retention may have deleted the trigger's records, or INT64_MIN. No outcome is
-// written for those due times, because finding no record of them proves nothing.
-static int64_t expired_until_ms(const struct ingest *ingest, const struct job *job, const struct due *due,
-                                int64_t after_ms)
-{
-    const struct jobs_retention retention = jobs_retention(ingest->jobs, job->name);
-    int64_t last_ms = after_ms;
-    const uint64_t count = due_count_between(due, after_ms, ingest->self->wall_ms, UINT32_MAX, &last_ms);
-    if (!retention.keep_runs || count <= retention.keep_runs)
-        return retention.since_ms;
-    (void)due_count_between(due, after_ms, ingest->self->wall_ms, count - retention.keep_runs, &last_ms);
-    return MAX_OF(last_ms, retention.since_ms);
-}
-
 // Gives an outcome to the due times after the cursor of `state` and up to `until_ms`, which no node has
 // handled. `state` is a copy, so the trigger's real cursor stays where it is. Returns false if that is left
 // to the job's owner.
@@ -244,21 +237,16 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
 {
     struct trigger_state state = job->triggers[item->trigger];
     const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
-    const int64_t first_ms = item->first_ms;
+    const int64_t first_ms = MAX_OF(item->first_ms, low_water_ms(job, answer) + 1);
     struct open_item rest = *item;
     const struct history_item *newest = find_newest(ingest, job, item, answer);
-    int64_t after_ms = newest ? MIN_OF(newest->last_due_ms, item->last_ms) : item->first_ms - 1;
+    const int64_t after_ms = MIN_OF(MAX_OF(newest ? newest->last_due_ms : 0, first_ms - 1), item->last_ms);
     if (!state.compiled)
         return;
     if (item->last_ms > ingest->self->wall_ms) {
         split_at_now(ingest, job, item);
         return;
     }
-    // After a record, no later one can have been deleted. Without any, all may have been.
-    const int64_t expired_ms =
-        MAX_OF(expired_until_ms(ingest, job, state.compiled, after_ms), answer->history_end.deleted_ms);
-    if (after_ms < item->first_ms && expired_ms >= item->last_ms && horizon_ms <= item->first_ms)
-        after_ms = item->last_ms;
     if (after_ms < item->last_ms && horizon_ms <= item->last_ms) {
         const int64_t known_after_ms = horizon_ms > after_ms ? horizon_ms - 1 : after_ms;
         cursor_reset(&state.cursor, known_after_ms);

@@ -281,6 +281,9 @@ static bool is_usable(const struct ingest *ingest, const struct retired_item *it
 static void advance_cursors(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
 {
     struct retired_item *item = view->item;
+    for (size_t i = 0; i < item->trigger_count; i++) // nothing is missed below the low-water mark
+        item->decided_ms[i] =
+            MAX_OF(item->decided_ms[i], MIN_OF(answer->history_end.deleted_ms, item->until_ms));
     for (size_t i = answer->history.count; i-- > 0;) {
         const struct history_item *due = &answer->history.items[i];
         int64_t next_ms;

@@ -337,6 +337,7 @@ struct job {
     struct job_ranking ranking;
     struct job_takeover takeover;
     struct evidence evidence;
+    int64_t low_water_ms; // Unix time up to which history may have been deleted (low_water_mark.h), or 0
     struct open_occurrences *open; // owned; what may have run on other nodes, or NULL if nothing is in doubt
 
     struct job_outcomes outcomes;

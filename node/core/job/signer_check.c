@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "gossip/gossip.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"
@@ -194,4 +195,23 @@ enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row
         return SIGNER_SELECTED;
     statement.is_too_old = statement.is_open_to_all && versions->active ? is_too_old(jobs, job, row) : true;
     return judge_by_versions(versions, of->incarnation, &statement, signer);
+}
+
+bool signer_was_unaware(const struct jobs *jobs, const char *job, const struct node_id *node,
+                        const struct event_row *row)
+{
+    const struct ledger_occurrence *of = row ? row_occurrence(row) : NULL;
+    const struct table_job *versions = jobs_row(jobs, job);
+    const struct directory_node *signer = directory_find(&jobs->self->directory, node);
+    const struct members_node *member = gossip_find(jobs->fleet->gossip, node);
+    struct signer_statement statement =
+        of ? signer_statement_of(row)
+           : (struct signer_statement){.began_ms = row ? row->is.cursor.decided_ms : jobs->self->wall_ms};
+    const int64_t contact_ms =
+        member && member->confirmed ? (int64_t)(jobs->self->now_ms - member->confirmed_ms) : 0;
+    if (!versions || !signer || statement.began_ms > jobs->self->wall_ms - contact_ms + EVIDENCE_SYNC_MS)
+        return false;
+    statement.began_ms = statement.written_ms =
+        0; // asks whether the statement would have counted at any time
+    return judge_by_versions(versions, of ? of->incarnation : 0, &statement, signer) != SIGNER_REFUSED;
 }

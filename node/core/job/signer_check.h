@@ -15,6 +15,11 @@ enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row
 // Returns true if the row is a ledger item that a worker other than this node signed. A former peer's rows
 // are judged as a peer's until it must have heard of its new role (ledger/record_signer.h).
 bool signer_is_limited(const struct jobs *jobs, const struct event_row *row);
+// Returns true if an honest `node` can have signed `row` although it does not count: the job may once have
+// selected the node, and the run began before the node was back in contact and could learn of the change.
+// If `row` is NULL, judges a message about the job that the node sends now.
+bool signer_was_unaware(const struct jobs *jobs, const char *job, const struct node_id *node,
+                        const struct event_row *row);
 // Returns what the result of an attempt would be worth if `node` signed it now.
 enum signer_verdict signer_check_executor(const struct jobs *jobs, const char *job,
                                           const struct node_id *node);

@@ -23,6 +23,8 @@ bool worker_is_heard(const struct jobs *jobs, const struct node_id *from, uint8_
 {
     if (worker_may_speak(jobs, from, type, job))
         return true;
+    if (signer_was_unaware(jobs, job, from, NULL))
+        return false;
     // The worker may know an edit that is still on its way here, so `status` judges the job again.
     struct worker_refusal *entry = worker_refusals_get(jobs->fleet, from);
     jobs->self->rejected++;

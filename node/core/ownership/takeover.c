@@ -5,6 +5,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
@@ -585,6 +586,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
     if (job->ownership.role == OWNER_STATE_TAKING)
         note_previous(takeovers, job, &reply->previous_owner);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
+    low_water_adopt(takeovers->jobs, job, reply->low_water_ms);
     job->takeover.has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);
 }
 

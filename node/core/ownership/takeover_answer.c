@@ -170,6 +170,7 @@ static void add_evidence(const struct takeovers *takeovers, struct reply *reply,
                          struct message_promise_job *entry, const struct job *job)
 {
     entry->evidence = evidence_report(takeovers->jobs, job, &entry->epoch_node);
+    entry->low_water_ms = job->low_water_ms;
     entry->open = &reply->open[reply->open_count];
     entry->open_count = open_export(job, entry->open);
     reply->open_count += entry->open_count;

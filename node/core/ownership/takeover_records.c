@@ -7,6 +7,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
@@ -47,6 +48,8 @@ static void start_query(struct takeovers *takeovers, struct takeover_answer *ans
                         struct effect_query *query, const struct takeover_query *fields)
 {
     assert(fields->item < answer->item_count);
+    // The first query for each job also reads its low-water mark, which pruning may have raised
+    query->wants_end = !answer->query_count || answer->queries[answer->query_count - 1].item != fields->item;
     *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *fields;
     answer->unfinished++;
     query->query = query_id_new(takeovers->self, QUERY_TAKEOVER);
@@ -181,6 +184,8 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
         if (job->breaker)
             query_breaker(takeovers, answer, i, job->breaker);
         query_history(takeovers, answer, i, job);
+        if (job->spec.has_dependencies) // no cursor covers these runs, so the mark is needed in any case
+            query_range(takeovers, answer, i, &(struct message_range){1, 1});
     }
     for (size_t i = 0; i < answer->item_count; i++) // these lists point into the request message
         answer->items[i].request.open_causes = answer->items[i].request.finished = (struct bytes){0};
@@ -250,6 +255,10 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
         return false;
     size_t size = row->envelope.size;
     assert(answer->unfinished > 0);
+    if (row->kind == EVENT_ROW_LIST) {
+        low_water_load(takeovers->jobs, row->is.list);
+        return true;
+    }
     if (query.is_by_cause && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
         return true;
     // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are

@@ -369,6 +369,20 @@ static bool plan_task(const struct schedule *schedule, const struct job *job, bo
     return fanout && attempts_find_fanout(fanout);
 }
 
+// Returns true if the run may have ended on a node that has pruned the result since (rule 14). Its claim can
+// survive on a node that was offline, or in a record that it shares with later claims. `retry_ms` is the wall
+// time from which its next attempt can have run, or 0 for a first attempt.
+static bool is_below_low_water(const struct schedule *schedule, const struct job *job,
+                               const struct attempts_row *due, int64_t retry_ms)
+{
+    const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
+    if (job->spec.is_per_node || due->queued_ms || !job->low_water_ms)
+        return false;
+    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms &&
+           !event_set_find(&schedule->self->events, &due->key.cause) &&
+           !table_find_run_request(&schedule->self->table, &(struct record_id){due->key.cause});
+}
+
 // Returns true if the planned attempt may already have ended on a node whose records we lack
 // (job/evidence.h). The due time then stays as it is, or is closed as unknown if that node stays away.
 static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
@@ -386,6 +400,12 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     if (attempts_is_event(&due->key) && cause_kind(schedule->sources, job, &due->key) == FRAME_FILE &&
         due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id))
         return false;
+    if (is_below_low_water(schedule, job, due, ended ? at_ms : 0)) {
+        schedule_close(schedule, job, &due->key,
+                       plan->open && is_lost(schedule, job, plan->open) ? LEDGER_LOST : LEDGER_SKIPPED,
+                       reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
+        return true;
+    }
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
     if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
         return false;

@@ -4,6 +4,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/scheduler/blackout_skip.h"
@@ -151,9 +152,10 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
 {
     struct schedule *schedule = scan->schedule;
     struct job *job = scan->job;
-    // The run for this result may have been evicted from memory, and must not be repeated
-    const bool is_forgotten =
-        MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <= job->attempts.forgotten_ms;
+    // The run for this result may have been evicted from memory or pruned, and must not be repeated
+    const bool is_forgotten = MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <=
+                                  job->attempts.forgotten_ms ||
+                              low_water_covers(schedule->jobs, job, view->results[newest].ended_ms);
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
         const struct completions_item *item = view->items[newest];

@@ -5,6 +5,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
@@ -34,6 +35,7 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     return triggers_matches_member(schedule->self, definition, &definition->triggers[index], change) &&
            change->at_ms > stamp_wall_ms(job->spec.since) &&
+           !low_water_covers(schedule->jobs, job, change->at_ms) &&
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 

@@ -30,6 +30,16 @@ enum {
         c, i) " AND " SERIES_MEETS(c, i) " AND NOT EXISTS (SELECT 1 FROM item e WHERE e.job = c.job AND "    \
                                          "e.last >= c.last AND e.kind <> 64))"
 
+// True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
+// because the record of its whole run does; its target is zero but for the last four bytes.
+#define ANSWERS_CAUSE                                                                                        \
+    "(cause IS NOT NULL AND cause IN (" SCHEMA_CAUSES                                                        \
+    ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
+// True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
+// on. A backfill is filed under the dates that it is for, but ages from when it ran.
+#define RAN_LATER                                                                                            \
+    "(cause IS NOT NULL AND (cause, last) IN (SELECT cause, last FROM item WHERE job = ?1 AND last >= ?2 "   \
+    "AND last < ?3 AND at >= ?4 AND cause IS NOT NULL))"
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT SCHEMA_FROM_SAME_RUN("job", "s", "TRUE")
 
@@ -169,8 +179,8 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
 // many due times.
 int prune_step(struct database *database, struct prune_task *task)
 {
-    static const char batch[] =
-        "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND last < ?3 AND " ENDED;
+    static const char batch[] = "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND "
+                                "last < ?3 AND NOT " ANSWERS_CAUSE " AND NOT " RAN_LATER " AND " ENDED;
     int64_t end_ms = task->from_ms;
     int outcome = 0;
     for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
@@ -186,7 +196,8 @@ int prune_step(struct database *database, struct prune_task *task)
         return 0;
     }
     outcome = drop_items(database, batch,
-                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms)),
+                         SQL_VALUES(SQL_TEXT(task->job), SQL_NUMBER(task->from_ms), SQL_NUMBER(end_ms),
+                                    SQL_NUMBER(task->cut_ms)),
                          task->limit);
     if (!outcome)
         task->from_ms = end_ms;
@@ -283,8 +294,8 @@ static int shorten_longest(struct database *database, int64_t long_count, size_t
 
 static int drop_oldest_items(struct database *database, int64_t count_max, size_t *ret_count)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE " ENDED " AND NOT " IN_OPEN_BLOCK
-                              " ORDER BY ledger, position LIMIT ?1";
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " ANSWERS_CAUSE " AND " ENDED
+                              " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
@@ -386,23 +397,4 @@ int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dr
     if (!outcome)
         outcome = enforce_size_limit(database, size_max_bytes, dropped);
     return outcome ? outcome : shrink(database);
-}
-
-int prune_find_end(struct database *database, const char *job, struct history_end *ret_end)
-{
-    static const char of_job[] =
-        "SELECT job, last, cause FROM history_end WHERE job = ?1 ORDER BY last DESC, cause LIMIT 1";
-    static const char latest[] =
-        "SELECT job, last, cause FROM history_end WHERE ?1 = '' ORDER BY last DESC, cause LIMIT 1";
-    struct history_end end = {0};
-    int outcome;
-    sqlite3_stmt *statement = database_prepare(database, job[0] ? of_job : latest, SQL_VALUES(SQL_TEXT(job)));
-    while (database_next(database, statement, &outcome)) {
-        snprintf(end.job, sizeof end.job, "%s", (const char *)sqlite3_column_text(statement, 0));
-        end.deleted_ms = sqlite3_column_int64(statement, 1);
-        end.limit = (enum history_limit)sqlite3_column_int(statement, 2);
-    }
-    if (!outcome)
-        *ret_end = end;
-    return outcome;
 }

@@ -3,7 +3,8 @@
 //
 // A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
 // History is therefore deleted by due time, together with all items that cover that time. The newest deleted
-// due time is recorded, so that queries can report it and anti-entropy does not fetch older records again.
+// due time becomes the job's low-water mark (core/job/low_water_mark.h). No limit deletes the record of a run
+// while its event or run request is stored, because that would start the run again.
 // The functions work inside the caller's transaction.
 #ifndef NODE_IO_STORE_PRUNE_STORAGE_H
 #define NODE_IO_STORE_PRUNE_STORAGE_H
@@ -36,8 +37,5 @@ bool prune_is_done(const struct prune_task *task);
 // near `size_max_bytes`, also deletes the oldest output of the jobs with the most output and the oldest due
 // times of the jobs with the longest history, and adds their number to `*dropped`.
 int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
-
-// Reads where the history of `job` ends. For "", reads the latest end of any job.
-int prune_find_end(struct database *database, const char *job, struct history_end *ret_end) WARN_UNUSED;
 
 #endif

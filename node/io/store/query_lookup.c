@@ -85,7 +85,7 @@ static int load_meta(struct result_set *set)
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR "
-    "cause IN (SELECT id FROM record WHERE kind IN (35, 80)) OR (cause IS NOT NULL AND job GLOB '*.tmp*') "
+    "cause IN (" SCHEMA_CAUSES ") OR (cause IS NOT NULL AND job GLOB '*.tmp*') "
     "OR " LACKS_RESULT ")"
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
@@ -105,12 +105,41 @@ static int load_items(struct result_set *set, int64_t wall_ms)
     return outcome ? outcome : gather(set, RECENT_OR_OPEN, SQL_VALUES(SQL_NUMBER(from_ms)));
 }
 
+// Emits the rows of the view history_end that `sql` selects for `job`.
+static int emit_ends(struct result_set *set, const char *sql, const char *job)
+{
+    sqlite3_stmt *statement = database_prepare(set->database, sql, SQL_VALUES(SQL_TEXT(job)));
+    int outcome = 0;
+    while (!set->stopped && database_next(set->database, statement, &outcome)) {
+        CLEANUP(buffer_deinit) struct buffer encoded = {0};
+        struct history_end end = {.deleted_ms = sqlite3_column_int64(statement, 1),
+                                  .limit = (enum history_limit)sqlite3_column_int(statement, 2)};
+        snprintf(end.job, sizeof end.job, "%s", (const char *)sqlite3_column_text(statement, 0));
+        history_end_encode(&end, &encoded);
+        result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&encoded)},
+                        NULL);
+    }
+    sqlite3_reset(statement);
+    return outcome;
+}
+
+#define ENDS       "SELECT job, last, cause FROM history_end "
+#define LATEST_END "ORDER BY last DESC, cause LIMIT 1"
+
+// Emits where the history of `job` ends. For "", emits the latest end of any job.
+static int answer_end(struct result_set *set, const char *job)
+{
+    return emit_ends(set, job[0] ? ENDS "WHERE job = ?1 " LATEST_END : ENDS LATEST_END, job);
+}
+
 int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)
 {
     struct result_set set = {.database = database, .sink = sink};
     int outcome = load_records(&set);
     if (!outcome)
         outcome = load_meta(&set);
+    if (!outcome)
+        outcome = emit_ends(&set, ENDS, "");
     if (!outcome)
         outcome = gather(&set, "SELECT ledger, position FROM cursor", NULL);
     if (!outcome)
@@ -488,18 +517,6 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return 0;
     }
     assert(false && "unknown query kind");
-    return 0;
-}
-
-static int answer_end(struct result_set *set, const char *job)
-{
-    CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    struct history_end end = {0};
-    int outcome = prune_find_end(set->database, job, &end);
-    if (outcome || !end.deleted_ms)
-        return outcome;
-    history_end_encode(&end, &encoded);
-    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&encoded)}, NULL);
     return 0;
 }
 

@@ -57,4 +57,7 @@ size_t schema_version(void);
 // STORE_OTHER_VERSION or an error of database_run.
 int schema_prepare(struct database *database) WARN_UNUSED;
 
+// Selects the ids of the stored run requests and events.
+#define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
+
 #endif

@@ -1,5 +1,6 @@
 #include "tests/sim/world/sim_disk.h"
 
+#include "node/io/store/prune_storage.h"
 #include "node/io/store/query_lookup.h"
 #include "node/io/store/row_writer.h"
 #include "tests/sim/world/sim_node.h"
@@ -40,6 +41,11 @@ static void perform(struct sim_disk *disk, const struct effect_write *write)
     if (disk->node->sim->is_loud)
         log_write(disk->node, write);
     int outcome = writer_perform(&disk->database, write);
+    struct prune_task task = {0};
+    if (write->kind == EFFECT_WRITE_RETAIN && disk->prunes)
+        outcome = prune_plan(&disk->database, write->job, write->before_ms, write->keep_runs, &task);
+    while (!outcome && !prune_is_done(&task))
+        outcome = prune_step(&disk->database, &task);
     assert(outcome == 0);
 }
 

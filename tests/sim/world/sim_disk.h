@@ -26,6 +26,7 @@ struct sim_disk {
     bool is_late;             // work came due while the process was stopped
     uint64_t number;          // incremented to cancel scheduled work
     enum event_storage state; // as last reported to the core
+    bool prunes;              // deletes old history when the core asks for it
     bool is_full, is_broken;  // injected faults
     uint64_t changed_ms;      // true time of the last repair or restore, or 0
     uint64_t reserve_bytes;

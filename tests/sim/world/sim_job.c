@@ -252,6 +252,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
         .max_parallel = job->max_parallel,
         .group = job->group,
         .output_limit_bytes = job->output_limit_bytes,
+        .keep_ms = job->keep_ms,
         .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
     snprintf(definition.name, sizeof definition.name, "%s", job->name);
     definition.needs = job->needs ? &job->needs : NULL;

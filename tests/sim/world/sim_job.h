@@ -62,6 +62,7 @@ struct sim_job {
     uint32_t pause_after;
     const char *success_pattern, *failure_pattern;
     uint64_t time_limit_ms, grace_ms, output_limit_bytes;
+    uint64_t keep_ms;
     uint32_t keep_runs; // 0 keeps all runs
     uint32_t priority;  // 1 to 100, or 0 for the default
     uint64_t length_ms, wait_limit_ms;

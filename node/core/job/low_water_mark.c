@@ -1,0 +1,47 @@
+#include "node/core/job/low_water_mark.h"
+
+#include "node/calendar/due_times.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "node/ledger/history_end.h"
+
+// A run is filed under its owner's clock, which may be behind the clock that dated its cause
+enum { SKEW_MS = 5000 };
+
+static void raise_mark(const struct jobs *jobs, struct job *job, int64_t mark_ms)
+{
+    const struct definition *definition = jobs_definition(jobs, job);
+    job->low_water_ms = MAX_OF(job->low_water_ms, mark_ms);
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (due_has_calendar(&definition->triggers[i]) || definition->triggers[i].from_end)
+            cursor_merge(&job->triggers[i].cursor, mark_ms);
+}
+
+void low_water_load(struct jobs *jobs, struct bytes encoded)
+{
+    struct history_end end = {0};
+    history_end_merge(&end, encoded, clock_horizon_ms(jobs->self));
+    struct job *job = jobs_find(jobs, end.job);
+    // What peers have not copied of a per-node job says nothing about this node's own tasks
+    if (job && !(job->spec.is_per_node && end.limit == HISTORY_NOT_COPIED))
+        raise_mark(jobs, job, end.deleted_ms);
+}
+
+void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms)
+{
+    if (mark_ms <= job->low_water_ms || mark_ms > jobs->self->wall_ms)
+        return;
+    raise_mark(jobs, job, mark_ms);
+    outbox_write(&jobs->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_OMITTED,
+                                                             .class = EFFECT_WRITE_MUST,
+                                                             .can_wait = true,
+                                                             .job = job->name,
+                                                             .before_ms = mark_ms});
+}
+
+bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    const bool is_recent = at_ms > jobs->self->wall_ms - CLOCK_HORIZON_MS;
+    return job->low_water_ms && at_ms <= job->low_water_ms + (is_recent ? 0 : SKEW_MS);
+}

@@ -1,0 +1,26 @@
+// low_water_mark.h - the time up to which a job's history may have been deleted (rule 14 in
+// docs/protocol.md).
+//
+// Up to the mark, a missing record does not show that a run never happened, so nothing is due, open or missed
+// there. The store raises the mark in the transaction that deletes the records (ledger/history_end.h). The
+// core needs it only when it has not seen those records: at startup, and when it takes a job over.
+//
+// The mark does not apply to events and run requests, which may wait for days while later runs come and go.
+// The store keeps their runs instead, for as long as they can start one (io/store/prune_storage.h).
+#ifndef NODE_CORE_JOB_LOW_WATER_MARK_H
+#define NODE_CORE_JOB_LOW_WATER_MARK_H
+
+#include "proto/base/bytes.h"
+
+struct job;
+struct jobs;
+
+// Raises the mark of the job that an encoded struct history_end from this node's disk names.
+void low_water_load(struct jobs *jobs, struct bytes encoded);
+// Raises the job's mark to the Unix time that a peer has reported, and stores it. Ignores a time in the
+// future.
+void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms);
+// Returns true if the run for a cause that another node has dated `at_ms` may have been deleted.
+bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+
+#endif
