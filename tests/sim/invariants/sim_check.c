@@ -186,13 +186,22 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
     }
 }
 
+// Returns true if a revocation has undone a deletion of the job. That deletion ended the node's promises.
+static bool was_deleted(const struct job *job)
+{
+    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));)
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation > job->incarnation)
+            return true;
+    return false;
+}
+
 static void track_job(struct sim *sim, struct sim_node *node, const struct job *job)
 {
     struct sim_ownership *hold = hold_of(sim, job->name, node->index);
     if (!hold || !job->row || job->spec.is_per_node)
         return;
-    if (job->incarnation > hold->incarnation)
-        *hold = (struct sim_ownership){.incarnation = job->incarnation};
+    if (job->incarnation > hold->incarnation || (!hold->is_restored && was_deleted(job)))
+        *hold = (struct sim_ownership){.incarnation = job->incarnation, .is_restored = was_deleted(job)};
     if (job->incarnation != hold->incarnation)
         return;
     bool is_owner = job->ownership.role == OWNER_STATE_OWNER;

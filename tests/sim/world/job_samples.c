@@ -37,7 +37,7 @@ static const char *const VALUES[] = {"n2",
 static const char *const CONTEXTS[] = {"",
                                        "every: 5s\n",
                                        "spread: all\n",
-                                       "after: up\n",
+                                       "after: up\nenv: {A: x}\n",
                                        "retry: 1\n",
                                        "at: '2026-09-22T10:02Z'\n",
                                        "script: \"#!/bin/sh\\ntrue\\n\"\n"};
