@@ -1,19 +1,25 @@
 include(testing)
 
-# One program per test_NAME.c anywhere under unit/; ctest calls it unit.NAME. The other C files are shared helpers.
+add_library(shared_program STATIC program/program.c)
+target_link_libraries(shared_program PRIVATE build_flags)
+target_compile_options(shared_program INTERFACE "SHELL:-include tests/program/test_file.h")
+
+# One test per test_NAME.c anywhere under unit/; ctest calls it unit.NAME. The other C files are shared helpers.
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" unit/test_*.c)
 file(GLOB_RECURSE unit_support CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" unit/*.c)
 list(REMOVE_ITEM unit_support ${unit_tests})
 add_library(unit_support STATIC ${unit_support})
-target_link_libraries(unit_support PUBLIC cli io core PkgConfig::cmocka)
+target_link_libraries(unit_support PUBLIC io core PkgConfig::cmocka)
 target_compile_definitions(unit_support PRIVATE _GNU_SOURCE)
+add_library(unit_test INTERFACE)
+target_compile_definitions(unit_test INTERFACE _GNU_SOURCE KATYDID_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+target_link_libraries(unit_test INTERFACE unit_support cli PkgConfig::sqlite PkgConfig::yaml PkgConfig::jansson)
+set_source_files_properties(${unit_tests} PROPERTIES COMPILE_OPTIONS "${cold_options}")
 foreach(source ${unit_tests})
     test_name(name "${source}" test ${unit_tests})
-    add_executable(test_${name} "${source}")
-    target_compile_definitions(test_${name} PRIVATE _GNU_SOURCE KATYDID_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-    target_link_libraries(test_${name} PRIVATE cli io core PkgConfig::cmocka PkgConfig::sqlite PkgConfig::yaml
-                                               PkgConfig::jansson unit_support)
-    katydid_test(unit.${name} PROGRAM test_${name})
+    string(REGEX REPLACE "^unit/([a-z]+).*" "\\1" layer "${source}")
+    test_program(command unit.${name} ${source} test_${name} unit_${layer} unit_test)
+    katydid_test(unit.${name} PROGRAM ${command})
 endforeach()
 target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
 target_link_options(test_store_power PRIVATE LINKER:--wrap=pwrite64 LINKER:--wrap=fdatasync)

@@ -17,7 +17,7 @@ foreach(source ${fuzz_targets})
         if(name STREQUAL "inside") # fewer mutations: each input runs a simulated fleet
             list(APPEND replayed 1 200)
         endif()
-        katydid_test(fuzz.${name} PROGRAM ${stem} ${replayed})
+        katydid_test(fuzz.${name} NICE PROGRAM ${stem} ${replayed})
     endif()
     target_compile_definitions(${stem} PRIVATE _GNU_SOURCE)
     target_link_libraries(${stem} PRIVATE cli io core)

@@ -1,4 +1,4 @@
-# One program per scenario file; ctest calls it sim.NAME. The other C files are the simulator library, except for
+# One test per scenario file; ctest calls it sim.NAME. The other C files are the simulator library, except for
 # those that the programs at the end of this file name.
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
@@ -11,11 +11,16 @@ set(files append_log_open append_log_append append_log_append_buffered append_lo
           checksummed_file_write checksummed_file_read) # the runner's files are in memory (world/sim_files.h)
 list(TRANSFORM files PREPEND "LINKER:--wrap=")
 target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
+set(with_real_crypto forged_records)
 foreach(source ${scenarios})
     test_name(name "${source}" scenario ${scenarios})
-    add_executable(scenario_${name} "${CMAKE_SOURCE_DIR}/tests/${source}")
-    target_link_libraries(scenario_${name} PRIVATE sim)
-    katydid_test(sim.${name} NICE PROGRAM scenario_${name})
+    if(name IN_LIST with_real_crypto)
+        test_program(command sim.${name} ${source} scenario_${name} scenarios_real_crypto sim)
+    else()
+        test_program(command sim.${name} ${source} scenario_${name} scenarios sim_fast_crypto)
+    endif()
+    katydid_test(sim.${name} NICE PROGRAM ${command})
+    set_source_files_properties(../${source} PROPERTIES COMPILE_OPTIONS -Og) # the time is spent in the libraries
 endforeach()
 target_link_options(scenario_repair PRIVATE LINKER:--wrap=links_send) # counts the messages sent
 target_link_options(scenario_catch_up PRIVATE LINKER:--wrap=links_send LINKER:--wrap=envelope_verify)
@@ -36,10 +41,6 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
-foreach(name concurrent_changes expired_history catch_up evidence maintenance sparse_networks unanswered many paths metrics metric_labels alerts reasons workers
-             hostile_worker profiles thousand overload at_most_once voter vote_crossings)
-    target_link_libraries(scenario_${name} PRIVATE sim_fast_crypto)
-endforeach()
 katydid_test(sim.hundreds NICE PROGRAM scenario_thousand 300 "extra_*")
 
 # Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
@@ -93,6 +94,7 @@ list(TRANSFORM measured PREPEND "LINKER:--wrap=")
 add_executable(sim_fleet_cost random/fleet_cost.c)
 target_link_libraries(sim_fleet_cost PRIVATE sim)
 target_link_options(sim_fleet_cost PRIVATE ${measured})
+add_dependencies(benchmarks sim_steps sim_fleet_cost)
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
 set(planted core_step envelope_verify_next table_add table_job_is_paused attempts_find due_next jobs_add_pending

@@ -30,6 +30,15 @@ if(KATYDID_SANITIZE)
         -fno-sanitize-recover=all -Og) # without -Og the simulator is twice as slow
     # Tests start the program thousands of times; -no-pie avoids relocating megabytes of sanitizer metadata each time.
     target_link_options(build_flags INTERFACE -fsanitize=address,undefined -no-pie)
+    if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # clang's default; saves binding thousands of symbols at each start
+        target_link_options(build_flags INTERFACE -static-libasan -static-libubsan -static-libgcc)
+    endif()
+    if(KATYDID_TRAP) # the same checks without their descriptions, which are half of the program and of its start time
+        target_compile_options(build_flags INTERFACE -fsanitize-undefined-trap-on-error)
+        add_library(sanitizer_options OBJECT tests/program/sanitizer_options.c)
+        target_link_libraries(build_flags INTERFACE $<TARGET_OBJECTS:sanitizer_options>)
+    endif()
+    set(cold_options -O0) # for files that take longer to compile than to run
     check_linker_flag(C -fuse-ld=mold has_mold)
     if(has_mold)
         target_link_options(build_flags INTERFACE -fuse-ld=mold)

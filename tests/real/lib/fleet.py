@@ -64,7 +64,7 @@ def wait_until(condition, seconds, what):
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out after {seconds * PATIENCE:.0f} s waiting until: {what}; last value: {value!r}")
         # Poll less often as the wait gets longer, because most conditions start a process.
-        time.sleep(min(max((time.monotonic() - begun) / 10, 0.02), PAUSE_MAX_S))
+        time.sleep(min(max((time.monotonic() - begun) / 3, 0.02), PAUSE_MAX_S))
 
 
 def wait_each(items, condition, seconds, what):
@@ -325,7 +325,9 @@ class Fleet:
 
     def faults(self):
         """Returns the sanitizer reports and assertion failures found in the agents' logs."""
-        marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ")
+        marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ",
+                 # Undefined behaviour traps, which leaves no report in a thread that blocks signals.
+                 *(f"was killed by signal {number:d}; jobs keep" for number in (signal.SIGILL, signal.SIGTRAP)))
         return [f"{node.name}: {line}" for node in self.nodes.values()
                 for line in node.log_text().splitlines() if any(mark in line for mark in marks)]
 

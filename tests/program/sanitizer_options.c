@@ -1,0 +1,9 @@
+// sanitizer_options.c - linked into every program that is built with KATYDID_TRAP.
+const char *__asan_default_options(void);
+
+// Undefined behaviour executes a trap instruction. AddressSanitizer reports that with a stack trace, and the
+// value 2 keeps cmocka from replacing the handler.
+const char *__asan_default_options(void)
+{
+    return "handle_sigill=2:handle_sigtrap=2";
+}

@@ -1,0 +1,19 @@
+// test_file.h - lets many test files, each with its own `int main(void)`, share one program.
+//
+// The build includes this header before each such file (test_program() in tools/cmake/testing.cmake).
+#ifndef TESTS_PROGRAM_TEST_FILE_H
+#define TESTS_PROGRAM_TEST_FILE_H
+
+#include "tests/program/program.h"
+
+static int test_file_main(void);
+
+__attribute__((constructor)) static void test_file_register(void)
+{
+    static struct program_file file = {.path = __BASE_FILE__, .run = test_file_main};
+    program_add(&file);
+}
+
+#define main test_file_main
+
+#endif
