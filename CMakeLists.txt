@@ -16,6 +16,7 @@ option(KATYDID_SHARED_PROGRAMS "link the tests into a few programs, instead of o
 option(KATYDID_WERROR "treat warnings as errors" OFF)
 option(KATYDID_COVERAGE "line coverage for gcovr" OFF)
 option(KATYDID_FUZZ "libFuzzer drivers (clang only)" OFF)
+set(KATYDID_COLD_FLAGS "" CACHE STRING "flags for files that take longer to compile than the tests spend in them")
 
 include(build_flags) # the interface target `build_flags`: warning, hardening and sanitizer flags
 include(packages) # system libraries, as PkgConfig:: targets
@@ -61,8 +62,11 @@ target_link_libraries(io PUBLIC core PkgConfig::uv PkgConfig::sodium
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS node/cli/*.c)
 add_library(cli STATIC ${cli_sources})
 target_compile_definitions(cli PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
-set_source_files_properties(${cli_sources} PROPERTIES COMPILE_OPTIONS "${cold_options}")
 target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jansson)
+
+set(cold_sources ${io_sources} ${cli_sources})
+list(FILTER cold_sources EXCLUDE REGEX "/node/(io/store|runner/masking)/")
+set_source_files_properties(${cold_sources} PROPERTIES COMPILE_OPTIONS "${KATYDID_COLD_FLAGS}")
 
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)

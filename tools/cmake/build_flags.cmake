@@ -38,7 +38,6 @@ if(KATYDID_SANITIZE)
         add_library(sanitizer_options OBJECT tests/program/sanitizer_options.c)
         target_link_libraries(build_flags INTERFACE $<TARGET_OBJECTS:sanitizer_options>)
     endif()
-    set(cold_options -O0) # for files that take longer to compile than to run
     check_linker_flag(C -fuse-ld=mold has_mold)
     if(has_mold)
         target_link_options(build_flags INTERFACE -fuse-ld=mold)

@@ -8,14 +8,12 @@ import signal
 import socket
 import subprocess
 import time
-import unittest
 
 import fleet
 import network
 import processes
 import fleet_case
 
-slow = unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "slow test; set KATYDID_FULL=1")
 # Suggested commands that are not run automatically, because they change the host or never exit.
 NOT_TYPED = re.compile(r"apt-get |systemctl |ping |kill |katydid (agent|service|restart)\b")
 
@@ -223,7 +221,6 @@ class Jobs(Case):
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
 
-    @slow
     def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
         one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
@@ -237,7 +234,6 @@ class Jobs(Case):
                       r"^missed did not run .*: its owner or all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
-    @slow
     def test_policy_denials_and_limit_kills_are_explained(self):
         one, policy = self.fleet.node("one"), self.fleet.path("policy")
         with open(policy, "w", encoding="utf-8") as file:
@@ -346,7 +342,6 @@ class Machine(Case):
             file.write(bytes(shutil.disk_usage(file.name).free - 24 * 1024))
         self.wait_for(one, r"^the disk of this node has only 24")
 
-    @slow
     def test_log_evicted_for_disk_space(self):
         one = self.on_small_disk("32m")
         one.start()
@@ -385,7 +380,6 @@ class Machine(Case):
         for finding in self.wait_for(one, r"^one is missing time zone data", r"^tokyo will not run: .*Asia/Tokyo"):
             self.assertIn("tzdata", finding["command"])
 
-    @slow
     def test_an_agent_that_hangs(self):
         one = self.fleet.first_node()
         # Use ptrace to simulate a hung disk: the process is unresponsive without being stopped by a signal.
@@ -396,7 +390,6 @@ class Machine(Case):
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
 
-    @slow
     def test_versions_and_zone_data_that_differ(self):
         one = self.fleet.first_node()
         two, version = self.fleet.join("two", one, start=False), one.ask("version")["version"].encode()
@@ -416,7 +409,6 @@ class Machine(Case):
         self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])
 
 
-@slow
 class Nodes(Case):
     def test_a_failure_on_one_node_or_on_all(self):
         one, _ = self.two_nodes()
@@ -475,7 +467,6 @@ class Nodes(Case):
                       r"^nightly will not run: .*the clock on three is not trusted", seconds=90)
 
 
-@slow
 class Ports(Case):
     network_kind = network.Namespaces
 

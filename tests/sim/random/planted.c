@@ -6,6 +6,7 @@
 #include "tests/sim/random/random_runs.h"
 
 #include <getopt.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,7 +93,7 @@ int main(int argc, char **argv)
         {"plant", required_argument, NULL, 'n'}, {"seed", required_argument, NULL, 's'},
         {"count", required_argument, NULL, 'c'}, {"parallel", required_argument, NULL, 'p'},
         {"quick", no_argument, NULL, 'q'},       {0}};
-    struct seed_batch batch = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
+    struct seed_batch batch = {.first = 1, .count = 1000, .seconds = HUGE_VAL, .parallel = 1};
     const char *only = NULL;
     bool is_quick = false;
     size_t tried = 0, found = 0;

@@ -1,9 +1,8 @@
-// fast_crypto.c - fast, insecure replacements for libsodium, used by the simulator's random runs.
+// fast_crypto.c - fast, insecure replacements for libsodium, used by most simulations.
 //
 // They are linked in with --wrap (tests/sim/CMakeLists.txt). A signature is still valid for only one key and
-// message, decryption still needs the right key, and key agreement still works. Forgery is easy, but random
-// runs do not attempt it. Real cryptography took three quarters of their time. Scenarios use the real
-// functions.
+// message, decryption still needs the right key, and key agreement still works. Forgery is easy, so the
+// scenarios that attempt it use the real functions. Those take three quarters of a simulation's time.
 #include "proto/base/base.h"
 
 #include <sodium.h>
