@@ -8,28 +8,48 @@ import os
 import shlex
 import subprocess
 import sys
+import tempfile
 
 import tree
 
+BATCH_COUNT = 25  # files per process; starting clang takes as long as parsing a file
+
 
 def compile_flags(build):
-    """Maps the absolute path of each of our C files to its compiler flags. Generated code has no -Wall."""
+    """Maps the absolute path of each of our C files to its first compiler flags. Generated code has no -Wall."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
-        commands = {entry["file"]: shlex.split(entry["command"]) for entry in json.load(file)}
+        commands = {entry["file"]: shlex.split(entry["command"]) for entry in reversed(json.load(file))}
     return {path: [word for word in words[1:words.index("-o")] if word != "-Wno-maybe-uninitialized"]  # gcc only
             for path, words in commands.items() if "-Wall" in words}
 
 
-def warnings_of(path, flags, stdin=""):
-    result = subprocess.run(["clang", *flags, "-Werror", "-fsyntax-only", "-x", "c", path], input=stdin,
+def batches(files):
+    """Groups a result of compile_flags() into pairs of (paths, their common flags)."""
+    groups = {}
+    for path, flags in files.items():
+        groups.setdefault(tuple(flags), []).append(path)
+    return [(paths[at:at + BATCH_COUNT], flags) for flags, paths in groups.items() for at in range(0, len(paths), BATCH_COUNT)]
+
+
+def warnings_of(paths, flags):
+    """Parses the files one by one. -Xclang gets them past the driver, which would start a process for each."""
+    others = [word for path in paths[1:] for word in ("-Xclang", path)]
+    result = subprocess.run(["clang", *flags, "-Werror", "-ferror-limit=0", "-fsyntax-only", *others, paths[0]],
                             capture_output=True, text=True, check=False)
-    return result.stderr if result.returncode else ""
+    return result.stderr or f"error: clang's exit status is {result.returncode}" if result.returncode else ""
+
+
+def self_test(path, flags):
+    with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
+        print("int planted(void) { int a; return a; }", file=file, flush=True)
+        for paths in ([file.name, path], [path, file.name]):
+            assert "uninitialized" in warnings_of(paths, flags)
 
 
 def main(build):
     files = compile_flags(build)
-    assert "uninitialized" in warnings_of("-", next(iter(files.values())), "int planted(void) { int a; return a; }\n")
-    tree.end("clang", list(filter(None, map(warnings_of, files, files.values()))), len(files))
+    self_test(*min(files.items()))
+    tree.end("clang", list(filter(None, (warnings_of(*batch) for batch in batches(files)))), len(files))
 
 
 if __name__ == "__main__":

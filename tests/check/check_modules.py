@@ -52,17 +52,19 @@ def points_up(path, other):
 
 def calls_in(build, sources):
     """Maps each source file to the other source files whose functions or variables it uses."""
-    defined_in, used = {}, {source: set() for source in sources}
+    source_of, defined_in, used = {}, {}, {source: set() for source in sources}
     for source in sources:
         objects = glob.glob(os.path.join(glob.escape(build), "CMakeFiles", "*.dir", source + ".o"))
         if not objects:
             sys.exit(f"{source}: no object file in {build}; build the program first")
-        symbols = subprocess.run(["nm", "-g", max(objects, key=os.path.getmtime)], check=True, capture_output=True, text=True)
-        for *_, kind, name in map(str.split, symbols.stdout.splitlines()):
-            if kind == "U":
-                used[source].add(name)
-            elif kind in "TDBR":
-                defined_in[name] = source
+        source_of[max(objects, key=os.path.getmtime)] = source
+    symbols = subprocess.run(["nm", "-gAP", *source_of], check=True, capture_output=True, text=True).stdout
+    for path, name, kind in re.findall(r"^(.*): (\S+) (\w)", symbols, re.M):
+        if kind == "U":
+            used[source_of[path]].add(name)
+        elif kind in "TDBR":
+            defined_in[name] = source_of[path]
+    assert defined_in and any(used.values()), "the output of nm was not understood"
     return {source: {defined_in[name] for name in names if name in defined_in} for source, names in used.items()}
 
 

@@ -25,19 +25,19 @@ int planted(char *p, const char *a, const char *b)
 """
 
 
-def findings_in(path, flags):
-    # Runs clang-tidy on one file. Drops -W and -f flags: check_clang.py covers warnings, and sanitizers do not matter.
+def findings_in(paths, flags):
+    # Runs clang-tidy on the files. Drops -W and -f flags: check_clang.py covers warnings, and sanitizers do not matter.
     flags = [flag for flag in flags if not flag.startswith(("-W", "-f"))]
     result = subprocess.run([os.environ.get("CLANG_TIDY", "clang-tidy"), "--quiet",
-                             f"--config-file={tree.ROOT}/.clang-tidy", path, "--", *flags, *ANALYZER],
+                             f"--config-file={tree.ROOT}/.clang-tidy", *paths, "--", *flags, *ANALYZER],
                             capture_output=True, text=True, check=False)
-    return (result.stdout or result.stderr or f"{path}: exit status {result.returncode}") if result.returncode else ""
+    return (result.stdout or result.stderr or f"{paths}: exit status {result.returncode}") if result.returncode else ""
 
 
 def self_test(flags):
     with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
         print(PLANTED, file=file, flush=True)
-        findings = findings_in(file.name, flags)
+        findings = findings_in([file.name], flags)
     for check in ("bugprone-suspicious-string-compare", "clang-analyzer-unix.Malloc"):
         assert check in findings, f"{check} missed a planted bug:\n{findings}"
 
@@ -48,7 +48,8 @@ def main(build, *chosen):
     paths = paths or [path for path in files if os.path.relpath(path, tree.ROOT).startswith(PRODUCT)]
     self_test(files[paths[0]])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        findings = list(filter(None, pool.map(lambda path: findings_in(path, files[path]), paths)))
+        batches = check_clang.batches({path: files[path] for path in paths})
+        findings = list(filter(None, pool.map(lambda batch: findings_in(*batch), batches)))
     tree.end("tidy", findings, len(paths))
 
 

@@ -9,10 +9,10 @@ import json
 import os
 import re
 import shlex
-import subprocess
 import sys
 import tempfile
 
+import check_clang
 import tree
 
 # A struct, or one "struct.member", and the files that may write to it. A member's row overrides its struct's row.
@@ -81,10 +81,10 @@ def errors_of(sources, path, headers, flags):
             os.makedirs(os.path.join(folder, os.path.dirname(header)), exist_ok=True)
             with open(os.path.join(folder, header), "w", encoding="utf-8") as file:
                 file.write(STRUCT.sub(lambda match: restrict(match, path), text))
-        result = subprocess.run(["clang", "-fsyntax-only", "-Werror", "-ferror-limit=0", "-I", folder, *flags, *sources],
-                                capture_output=True, text=True, check=False)
-    errors = [line for line in result.stderr.splitlines() if "error:" in line]
-    assert bool(errors) == bool(result.returncode), result.stderr
+        batches = check_clang.batches(dict.fromkeys(sources, ["-I", folder, *flags]))
+        output = "".join(check_clang.warnings_of(*batch) for batch in batches)
+    errors = [line for line in output.splitlines() if "error:" in line]
+    assert bool(errors) == bool(output), output
     return errors
 
 
