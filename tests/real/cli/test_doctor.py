@@ -14,8 +14,23 @@ import network
 import processes
 import fleet_case
 
+IS_SLOW_PART = os.environ.get("KATYDID_SLOW_CASES") == "1"  # set for the test real.doctor_slow
 # Suggested commands that are not run automatically, because they change the host or never exit.
 NOT_TYPED = re.compile(r"apt-get |systemctl |ping |kill |katydid (agent|service|restart)\b")
+
+
+def slow(case):
+    """Marks a method or class as belonging to real.doctor_slow."""
+    case.is_slow = True
+    return case
+
+
+def load_tests(loader, classes, _pattern):
+    """Selects the slow cases or the others, or all in a full-size run. Called by unittest."""
+    def is_slow(case):
+        return hasattr(case, "is_slow") or hasattr(getattr(case, case.id().split(".")[-1]), "is_slow")
+    return loader.suiteClass(case for cases in classes for case in cases
+                             if is_slow(case) == IS_SLOW_PART or os.environ.get("KATYDID_FULL") == "1")
 
 
 class Case(fleet_case.FleetCase):
@@ -221,6 +236,7 @@ class Jobs(Case):
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
 
+    @slow
     def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
         one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
@@ -234,6 +250,7 @@ class Jobs(Case):
                       r"^missed did not run .*: its owner or all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
+    @slow
     def test_policy_denials_and_limit_kills_are_explained(self):
         one, policy = self.fleet.node("one"), self.fleet.path("policy")
         with open(policy, "w", encoding="utf-8") as file:
@@ -342,6 +359,7 @@ class Machine(Case):
             file.write(bytes(shutil.disk_usage(file.name).free - 24 * 1024))
         self.wait_for(one, r"^the disk of this node has only 24")
 
+    @slow
     def test_log_evicted_for_disk_space(self):
         one = self.on_small_disk("32m")
         one.start()
@@ -380,6 +398,7 @@ class Machine(Case):
         for finding in self.wait_for(one, r"^one is missing time zone data", r"^tokyo will not run: .*Asia/Tokyo"):
             self.assertIn("tzdata", finding["command"])
 
+    @slow
     def test_an_agent_that_hangs(self):
         one = self.fleet.first_node()
         # Use ptrace to simulate a hung disk: the process is unresponsive without being stopped by a signal.
@@ -390,11 +409,13 @@ class Machine(Case):
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
 
+    @slow
     def test_versions_and_zone_data_that_differ(self):
         one = self.fleet.first_node()
         two, version = self.fleet.join("two", one, start=False), one.ask("version")["version"].encode()
         with open(fleet.BINARY, "rb") as file, open(self.fleet.path("other"), "wb") as other:
-            other.write(file.read().replace(version + b"\0", b"9" + version[1:] + b"\0"))
+            # Not after an underscore, as in the symbol version LIBPROTOBUF_C_1.0.0
+            other.write(re.sub(b"(?<!_)" + re.escape(version) + b"\0", b"9" + version[1:] + b"\0", file.read()))
         os.chmod(self.fleet.path("other"), 0o755)
         with open(self.fleet.path("tzdata.zi"), "w", encoding="utf-8") as file:
             file.write("# version 2001a\n")
@@ -409,6 +430,7 @@ class Machine(Case):
         self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])
 
 
+@slow
 class Nodes(Case):
     def test_a_failure_on_one_node_or_on_all(self):
         one, _ = self.two_nodes()
@@ -467,6 +489,7 @@ class Nodes(Case):
                       r"^nightly will not run: .*the clock on three is not trusted", seconds=90)
 
 
+@slow
 class Ports(Case):
     network_kind = network.Namespaces
 
