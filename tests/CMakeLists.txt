@@ -31,6 +31,6 @@ add_subdirectory(real)
 add_subdirectory(golden)
 add_subdirectory(sim)
 add_subdirectory(property)
-if(NOT KATYDID_FUZZ) # that build has libFuzzer programs in place of the fuzz.* tests
+if(KATYDID_TESTING AND NOT KATYDID_FUZZ) # other builds lack some tests
     check_long_tests()
 endif()
