@@ -15,6 +15,7 @@ import processes
 from web_receiver import Web
 
 PATH = "docs/recipes.md"
+BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 
 
 class Recipes(fleet_case.FleetCase):
@@ -47,7 +48,7 @@ class Recipes(fleet_case.FleetCase):
     def start_broker(self):
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
-        broker = subprocess.Popen([shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin"), "-p", str(port)],
+        broker = subprocess.Popen([BROKER, "-p", str(port)],
                                   stderr=subprocess.DEVNULL, preexec_fn=processes.die_with_the_test)
         self.addCleanup(broker.wait)
         self.addCleanup(broker.kill)
