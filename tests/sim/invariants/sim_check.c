@@ -386,6 +386,8 @@ static enum sim_exemption excuse_denial(const struct sim_node *node, const struc
     const struct sim *sim = node->sim;
     if (is_edited(sim, denied))
         return EXEMPT_DENIED_EDITED;
+    if (SIM_IS_TINY && reason_code(denied->reason) == REASON_OLDER_THAN_JOURNAL)
+        return EXEMPT_TINY_JOURNAL;
     if (is_clock_off(node))
         return EXEMPT_DENIED_CLOCK_OFF;
     if (node->has_lost_data)

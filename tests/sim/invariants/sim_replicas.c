@@ -61,6 +61,28 @@ static void fail_missing(struct sim *sim, const struct sim_node *node, const cha
              (unsigned)sqlite3_column_int(item, 0), job, due, node->identity->name, replica);
 }
 
+// Returns whether the node has more items from this one's due time on than anti-entropy compares.
+static bool is_beyond_comparison(const struct sim_node *node, const char *job, sqlite3_stmt *item)
+{
+    sqlite3_stmt *newer =
+        prepare(node, "SELECT 1 FROM item WHERE job = ?1 AND last >= ?2 LIMIT 1 OFFSET ?3", job);
+    sqlite3_bind_value(newer, 2, sqlite3_column_value(item, 5));
+    sqlite3_bind_int(newer, 3, ANTI_ENTROPY_ITEM_COUNT_MAX);
+    const bool is_beyond = sqlite3_step(newer) == SQLITE_ROW;
+    sqlite3_finalize(newer);
+    return is_beyond;
+}
+
+static enum sim_exemption excuse(const struct sim_node *node, const struct sim_node *replica, const char *job,
+                                 sqlite3_stmt *item)
+{
+    if (replica->is_malicious || is_forged(node->sim, item))
+        return EXEMPT_MALICIOUS;
+    if (sqlite3_column_int64(item, 5) < node->sim->start_wall_ms - ANCIENT_MS)
+        return EXEMPT_REPLICATED_ANCIENT;
+    return sim_exempt_if(SIM_IS_TINY && is_beyond_comparison(node, job, item), EXEMPT_TINY_HISTORY);
+}
+
 static void check_replica(struct sim *sim, const struct sim_node *node, const char *job,
                           const struct sim_node *replica)
 {
@@ -69,11 +91,9 @@ static void check_replica(struct sim *sim, const struct sim_node *node, const ch
     sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_REPLICAS_WITHIN_MS);
     while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
         bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
-        const bool is_ancient = sqlite3_column_int64(item, 5) < sim->start_wall_ms - ANCIENT_MS;
-        const enum sim_exemption exemption = replica->is_malicious || is_forged(sim, item)
-                                                 ? EXEMPT_MALICIOUS
-                                                 : sim_exempt_if(is_ancient, EXEMPT_REPLICATED_ANCIENT);
-        if (!sim_rule_unless(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item), exemption))
+        const bool has = has_item(is_due ? due : cause, item);
+        if (!sim_rule_unless(sim, SIM_RULE_REPLICATED, has,
+                             has ? EXEMPT_NONE : excuse(node, replica, job, item)))
             fail_missing(sim, node, job, item, replica->identity->name);
     }
     sqlite3_finalize(item);

@@ -57,9 +57,9 @@ static void print_result(const struct tally *tally, uint64_t seed, const struct 
     printf("%s), %llu steps, trace %016llx\n", result->summary, (unsigned long long)result->step_count,
            (unsigned long long)result->trace);
     if (result->failure[0])
-        printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s%s--seed %llu --count 1 --loud\n",
+        printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s%s%s--seed %llu --count 1 --loud\n",
                (unsigned long long)seed, result->failure, getenv("SIM_SANITIZE") ? "--sanitize " : "",
-               tally->mode, (unsigned long long)seed);
+               SIM_IS_TINY ? "--tiny " : "", tally->mode, (unsigned long long)seed);
 }
 
 static void record_result(void *context, uint64_t seed, const struct sim_world_result *result)

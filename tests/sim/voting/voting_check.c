@@ -7,6 +7,9 @@ void voting_expect(struct voting_world *world, enum sim_rule rule, const struct 
                    const struct voting_occurrence *run, struct voting_verdict verdict)
 {
     struct sim *sim = world->sim;
+    if (SIM_IS_TINY && job->trigger >= BY_UPSTREAM && !run->started_ms && rule != SIM_RULE_ONCE &&
+        run->status <= LEDGER_LOST && !verdict.exemption)
+        verdict.exemption = EXEMPT_TINY_UPSTREAM;
     if (!sim_rule_unless(sim, rule, verdict.holds, verdict.exemption))
         sim_fail(sim, "main/%s@%lld (%s, %s) breaks the rule: %s", job->options.name,
                  (long long)(run->date_ms - sim->start_wall_ms), run->started_ms ? "started" : "not started",

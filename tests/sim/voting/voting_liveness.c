@@ -210,6 +210,8 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
         (world->list_count > 1 && world->lists[world->list_count - 1].settled_ms > run->date_ms);
     if (voting_was_restored(world, run->origin, run->date_ms))
         return EXEMPT_VOTING_RESTORED;
+    if (SIM_IS_TINY && run->reason == REASON_OLDER_THAN_JOURNAL)
+        return EXEMPT_TINY_JOURNAL;
     if (run->was_too_old && may_be_too_old)
         return EXEMPT_VOTING_TOO_OLD;
     if ((run->status == LEDGER_MISSED || run->status == LEDGER_SKIPPED) &&

@@ -44,6 +44,11 @@ void sim_authorize_open(struct sim_runner *runner)
     const int r = journal_open(&runner->real->journal, runner->directory, sim_node_wall_ms(runner->node),
                                add_leftover, &runner->real->processes);
     assert(is_open && r == 0);
+    if (SIM_IS_TINY) { // as on a very small disk
+        struct journal *journal = &runner->real->journal;
+        journal->compact_at_bytes = journal->budget.journal_bytes = 1024;
+        journal->budget.remembered_start_count = 2;
+    }
     sim_processes_synced(runner); // opening a log syncs it
     runner->real->tokens = CHECK_RATE_BURST * UINT64_C(1000);
     runner->real->tokens_at_ms = sim_node_now_ms(runner->node);
