@@ -24,7 +24,7 @@ enum {
 struct secret;
 struct table_job_decoded;
 
-enum { TABLE_JOB_DECODED_COUNT_MAX = 64 }; // definitions that the cache keeps when it is trimmed
+enum { TABLE_JOB_DECODED_COUNT_MAX = BOUND(64, 1) }; // definitions that the cache keeps when it is trimmed
 
 // Decoded definitions, in the order of decoding. A fleet may have 100,000 jobs, but only a few are in use at
 // a time. Lookups only add entries; the owner of the table frees them where it holds no pointer.
