@@ -264,6 +264,10 @@ static bool find_replaced(struct run_version *version, const struct subject *of)
 // Returns true if a run that began under another version may continue under the current one.
 static bool may_switch(const struct subject *of)
 {
+    // A run of the whole fleet has no owner once the job is per-node. Every node that knows it would repeat
+    // it.
+    if (of->job->spec.is_per_node && node_id_is_zero(&of->key->target))
+        return false;
     if (!has_tasks(of->job, of->key))
         return true;
     const struct attempts_key *task = node_id_is_zero(&of->key->target)

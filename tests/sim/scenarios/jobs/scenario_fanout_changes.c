@@ -145,6 +145,19 @@ static void remote_manual_run_does_not_block_job_changed_to_per_node(void **stat
     scenario_end(sim);
 }
 
+static void manual_run_is_not_repeated_when_job_changes_to_per_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.every_ms = HOURS(1), .work = {"for=20000"}});
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_run(sim, "work")), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(5));
+    spread(sim, DEFINITION_SPREAD_ALL, (struct spread){0});
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    assert_int_equal(sim_check_last_start(sim, "work")->status, LEDGER_OK);
+    scenario_end(sim);
+}
+
 static void fanout_run_of_deleted_job_has_an_outcome(void **state)
 {
     (void)state;
@@ -312,6 +325,7 @@ static void failover_does_not_turn_a_punctual_run_into_a_late_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(manual_run_is_not_repeated_when_job_changes_to_per_node),
         cmocka_unit_test(rollout_ends_when_job_is_changed_to_one_node),
         cmocka_unit_test(rollout_ends_when_job_is_changed_to_all_nodes),
         cmocka_unit_test(rollout_ends_when_job_is_changed_to_shards),
