@@ -23,7 +23,7 @@ struct disk_budget {
     uint64_t log_step_bytes;       // the runner's logs grow in steps of this size
     uint64_t journal_bytes;        // the runner's journal is not compacted below this size
     uint64_t journal_growth_bytes; // the most that the journal grows between two compactions
-    size_t remembered_start_count; // scheduled starts that a compaction of the journal keeps
+    size_t remembered_start_count; // entries that the runner's replay guard shares out
 };
 
 // Returns the budget for the file system of `directory`. One that reports no size counts as large.

@@ -3,6 +3,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/runner/authorize/start_check.h"
+#include "proto/record/transient_job.h"
 
 enum { GROWTH_ONE = 1000 };
 
@@ -107,11 +108,72 @@ bool check_is_placed_elsewhere(const struct check *check, int outcome)
     return code == REASON_SELECTOR_MISMATCH || code == REASON_WRONG_NODE || code == REASON_NODE_EXCLUDED;
 }
 
-void check_use_own_series(struct check *check)
+static uint64_t pool_of(const struct check *check, const char *source, unsigned trigger_kind)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-seen-pool");
+    hasher_add_text(&hasher, check->definition.namespace_name);
+    hasher_add_text(&hasher, source);
+    hasher_add_u64(&hasher, trigger_kind);
+    const struct hash hash = hasher_finish(&hasher);
+    return bytes_load(hash.b, sizeof(uint64_t)) | 1;
+}
+
+// Makes a backfill a series of its own, because its due times may lie below the trigger's watermark.
+static void complete_backfill_key(struct check *check)
 {
     uint64_t cause;
     memcpy(&cause, check->start->cause_record.b, sizeof cause);
     check->key.series = (check->key.series ^ cause) | 1;
+    check->key.pool = pool_of(check, "backfill", 0);
+    check->key.dating = REPLAY_GUARD_BY_CAUSE;
+}
+
+static void complete_trigger_key(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct definition *definition = &check->definition;
+    struct replay_guard_key *key = &check->key;
+    key->pool = pool_of(check, "trigger", trigger->kind);
+    key->due_ms = key->due_ms ? key->due_ms : check->event_ms;
+    // The hourly limit is enforced by counting entries.
+    key->reserved_count = (uint16_t)MAX_OF((size_t)key->reserved_count, check->starts_per_hour);
+    key->expires_ms +=
+        definition_catch_up_ms(definition, INT64_MAX) +
+        (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms + trigger->expires_ms);
+    switch (trigger->kind) {
+    case DEFINITION_BOOT:
+        key->expires_ms = INT64_MAX; // a boot remains a valid cause for as long as the node is up
+        key->dating = REPLAY_GUARD_BY_START;
+        break;
+    case DEFINITION_ALERT:
+    case DEFINITION_MEMBER:
+        key->dating = REPLAY_GUARD_BY_START;
+        break;
+    case DEFINITION_AFTER:
+    case DEFINITION_EVENT:
+    case DEFINITION_FILE:
+    case DEFINITION_STREAM:
+        key->dating = REPLAY_GUARD_BY_CAUSE;
+        break;
+    default:
+        key->dating = REPLAY_GUARD_BY_SCHEDULE;
+    }
+}
+
+void check_complete_key(struct check *check)
+{
+    struct replay_guard_key *key = &check->key;
+    key->expires_ms = MAX_OF(check->context->wall_ms, key->due_ms) + REPLAY_GUARD_LIFETIME_MS;
+    if (check_is_manual(check)) {
+        key->pool = pool_of(check, "request", 0);
+        key->due_ms = check->request->request.not_before_ms;
+    } else if (check_is_backfill(check)) {
+        complete_backfill_key(check);
+    } else {
+        complete_trigger_key(check, &check->definition.triggers[check->start->trigger]);
+    }
+    if (transient_is_job(check->definition.name))
+        key->expires_ms = transient_expires_ms(check->definition.name);
 }
 
 bool check_has_other_cause(const struct check *check)

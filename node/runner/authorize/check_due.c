@@ -205,10 +205,8 @@ int check_due(struct check *check)
     if (start->trigger >= check->definition.trigger_count)
         return check_deny(check, REASON_TRIGGER_MISSING, start->trigger + 1u);
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
-    if (check_is_backfill(check)) {
-        check_use_own_series(check);
+    if (check_is_backfill(check))
         return verify_trigger(check);
-    }
     if (trigger->kind == DEFINITION_EVERY && !start->due_ms && !hash_is_zero(&start->cause_record))
         return verify_fill_in(check, trigger);
     int outcome = trigger->kind == DEFINITION_EVERY || due_has_calendar(trigger) ? verify_offset(check) : 0;

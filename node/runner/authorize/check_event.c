@@ -2,8 +2,7 @@
 // and is recent.
 //
 // Such a start has no due time. Its cause is the hash of the event, which the runner recomputes from its own
-// data. `event_ms` is passed to the command as its due time, and determines when the journal entry
-// expires.
+// data. `event_ms` is passed to the command as its due time, and dates the start in the replay guard.
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
@@ -19,8 +18,7 @@
 #include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
 
-// Verifies a start caused by a boot trigger. The wall clock cannot be trusted at boot, so repeated starts are
-// detected separately for each boot instead of by comparing times.
+// Verifies a start caused by a boot trigger.
 static int verify_boot(struct check *check, const struct definition_trigger *trigger)
 {
     const struct check_context *context = check->context;
@@ -33,12 +31,10 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
     if (check->definition.spread != DEFINITION_SPREAD_ALL && !check->definition.node[0])
         return check_deny(check, REASON_BOOT_NEEDS_NODE);
     check->event_ms = boot_due_ms(check_wall_ms(check), context->boottime_ns, trigger->delay_ms);
-    check_use_own_series(check);
     return 0;
 }
 
 // Verifies a start caused by a file trigger: one of the runner's own file watchers must have seen the change.
-// Repeated starts are detected separately for each change.
 static int verify_file(struct check *check, const struct definition_trigger *trigger)
 {
     const struct watch_batch *change = watchers_find(check->context->watchers, &check->start->cause_record,
@@ -48,7 +44,6 @@ static int verify_file(struct check *check, const struct definition_trigger *tri
     check->event_ms = change->wall_ms;
     check->file_change = change;
     check->file_path = trigger->path;
-    check_use_own_series(check);
     return 0;
 }
 
@@ -59,7 +54,7 @@ static int verify_line(struct check *check)
         streams_find_line(check->context->streams, &check->definition, &check->start->cause_record);
     if (!line)
         return check_deny(check, REASON_STREAM_LINE_UNKNOWN);
-    check->event_ms = check->key.due_ms = line->wall_ms;
+    check->event_ms = line->wall_ms;
     check->line = &line->text;
     return 0;
 }
@@ -164,7 +159,6 @@ static int verify_event_time(struct check *check)
     if (wall_ms > event->expires_ms + LIMIT_STAMP_AHEAD_MS + check_waiting_ms(check))
         return check_deny(check, REASON_EVENT_EXPIRED);
     check->event_ms = at_ms;
-    check->key.due_ms = at_ms;
     return 0;
 }
 
@@ -211,7 +205,6 @@ static int verify_member(struct check *check, const struct definition_trigger *t
     check->member = node;
     check->starts_per_hour = starts_per_hour(check, trigger);
     check->event_ms = check->context->wall_ms;
-    check->key.due_ms = check->context->wall_ms;
     return 0;
 }
 
@@ -224,7 +217,6 @@ static int verify_alert(struct check *check)
         return check_deny(check, REASON_ALERT_INVALID);
     check->starts_per_hour = ALERT_STARTS_PER_HOUR;
     check->event_ms = check->context->wall_ms;
-    check->key.due_ms = check->context->wall_ms;
     return 0;
 }
 
@@ -242,6 +234,8 @@ static int verify_upstream_time(struct check *check, int64_t ended_ms)
     if (ended_ms + upstream_window_ms(&check->definition) < wall_ms)
         return check_deny(check, REASON_UPSTREAM_TOO_OLD);
     check->event_ms = MIN_OF(ended_ms, wall_ms);
+    // A repeat must get the same date, even if the upstream node's clock is a little ahead.
+    check->key.due_ms = MIN_OF(ended_ms, wall_ms + LIMIT_STAMP_AHEAD_MS);
     return 0;
 }
 
@@ -385,7 +379,6 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
                           starts_per_hour(check, trigger));
     check->upstream = proof;
     check->upstream_count = count;
-    check_use_own_series(check);
     return verify_upstream_time(check, ended_ms);
 }
 

@@ -348,6 +348,7 @@ static int verify_key_slots(struct check *check)
 static int rule_capacity(struct check *check)
 {
     const struct processes *processes = check->context->processes;
+    check_complete_key(check);
     int outcome = verify_attempt(check);
     if (outcome != 0)
         return outcome;

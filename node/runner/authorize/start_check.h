@@ -146,10 +146,8 @@ uint32_t check_task_count(const struct check *check); // number of tasks per due
 // Returns true if the start request refers to an event or a run request, which is invalid for a start by a
 // calendar or interval trigger.
 bool check_has_other_cause(const struct check *check);
-// Makes the replay guard, which prevents a run from starting twice, track this start separately from the
-// trigger's other starts. Otherwise the guard could reject it as too old once newer starts of that trigger
-// have been evicted (replay_guard.h).
-void check_use_own_series(struct check *check);
+// Gives `key` its date, groups and expiry in the replay guard. Call once check_due() has verified the cause.
+void check_complete_key(struct check *check);
 // Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.

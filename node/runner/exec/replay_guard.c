@@ -7,270 +7,378 @@
 #include "proto/record/ledger_records.h"
 #include "proto/record/spread_settings.h"
 
-enum { SLOT_COUNT_MIN = 256 };
+enum { SLOT_COUNT_MIN = 64, HOUR_MS = 3600 * 1000 };
 
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence)
 {
-    struct replay_guard_key key = {.due_ms = occurrence->due_ms};
-    struct hasher hasher;
+    struct replay_guard_key key = {.due_ms = occurrence->due_ms,
+                                   .reserved_count = REPLAY_GUARD_SERIES_COUNT_MIN};
+    struct hasher series;
     struct hash hash;
+    hasher_start(&series, "katydid-seen-series");
+    hasher_add_text(&series, occurrence->job);
+    hasher_add_u64(&series, occurrence->incarnation);
     if (occurrence->trigger == OCCURRENCE_RUN_REQUEST) {
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
-        memcpy(key.occurrence, hash.b, sizeof key.occurrence);
         uint16_t number = spread_task_of(&occurrence->target).number;
         static_assert(SPREAD_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
         // Mix the task number into the key. Task 1 gets the same key as a run without tasks, so that adding
         // shards to a job cannot make an old request run again.
         if (number)
-            key.occurrence[0] ^= (uint8_t)(number - 1);
-        key.due_ms = 0;
-        return key;
+            hash.b[0] ^= (uint8_t)(number - 1);
+        key.dating = REPLAY_GUARD_BY_CAUSE;
+    } else {
+        hash = occurrence_id_of(occurrence).hash;
+        hasher_add_u64(&series, occurrence->schedule_version);
+        hasher_add_u64(&series, occurrence->trigger);
+        hasher_add(&series, occurrence->target.b, sizeof occurrence->target.b);
     }
-    hash = occurrence_id_of(occurrence).hash;
     memcpy(key.occurrence, hash.b, sizeof key.occurrence);
-    hasher_start(&hasher, "katydid-seen-series");
-    hasher_add_text(&hasher, occurrence->job);
-    hasher_add_u64(&hasher, occurrence->incarnation);
-    hasher_add_u64(&hasher, occurrence->schedule_version);
-    hasher_add_u64(&hasher, occurrence->trigger);
-    hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
-    hash = hasher_finish(&hasher);
+    hash = hasher_finish(&series);
     memcpy(&key.series, hash.b, sizeof key.series);
-    key.series |= 1; // Make the hash non-zero, because 0 is reserved for manual runs.
+    key.series |= 1;
+    return key;
+}
+
+struct replay_guard_key replay_guard_watermark_of(uint64_t group)
+{
+    struct replay_guard_key key = {.series = group, .dating = REPLAY_GUARD_WATERMARK};
+    memcpy(key.occurrence + sizeof group, &group, sizeof group);
     return key;
 }
 
 void replay_guard_deinit(struct replay_guard *guard)
 {
+    for (size_t i = 0; i < guard->count; i++)
+        free(guard->entries[i].attempts);
+    free(guard->entries);
     free(guard->slots);
-    free(guard->watermarks);
     *guard = (struct replay_guard){0};
 }
 
-// Returns the slot that holds `key`, or the empty slot where it would be inserted.
-static struct replay_guard_entry *find_slot(const struct replay_guard *guard,
-                                            const struct replay_guard_key *key)
+// --- the table ---
+
+// Returns the slot that refers to the entry of `key`, or the empty slot where it would be inserted.
+static uint32_t *find_slot(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    // The key is already a hash, so its first bytes serve as the table index.
-    uint64_t start = bytes_load(key->occurrence, sizeof start);
-    for (size_t i = (size_t)start & (guard->slot_count - 1);; i = (i + 1) & (guard->slot_count - 1)) {
-        struct replay_guard_entry *entry = &guard->slots[i];
-        if (entry->attempt == 0 ||
-            memcmp(entry->key.occurrence, key->occurrence, sizeof key->occurrence) == 0)
-            return entry;
+    // The key is already a hash, so some of its bytes serve as the table index.
+    for (size_t i = (size_t)bytes_load(key->occurrence + 10, 4);; i++) {
+        uint32_t *slot = &guard->slots[i & (guard->slot_count - 1)];
+        if (!*slot || memcmp(guard->entries[*slot - 1].key.occurrence + 1, key->occurrence + 1,
+                             sizeof key->occurrence - 1) == 0)
+            return slot;
     }
+}
+
+static struct replay_guard_entry *find(const struct replay_guard *guard, const struct replay_guard_key *key)
+{
+    const uint32_t slot = guard->slot_count ? *find_slot(guard, key) : 0;
+    return slot ? &guard->entries[slot - 1] : NULL;
+}
+
+// Frees the entries that are being removed and indexes the others. Call after moving or removing entries.
+static void rebuild(struct replay_guard *guard)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < guard->count; i++)
+        if (guard->entries[i].attempt)
+            guard->entries[count++] = guard->entries[i];
+        else
+            free(guard->entries[i].attempts);
+    guard->count = count;
+    if (count < guard->capacity / 4) {
+        AUTO_FREE struct replay_guard_entry *old = guard->entries;
+        guard->capacity = count + 1;
+        guard->entries = memcpy(base_alloc(guard->capacity, sizeof *old), old, count * sizeof *old);
+    }
+    guard->slot_count = SLOT_COUNT_MIN;
+    while (guard->slot_count < 2 * count)
+        guard->slot_count *= 2;
+    free(guard->slots);
+    guard->slots = base_alloc(guard->slot_count, sizeof *guard->slots);
+    for (size_t i = 0; i < count; i++)
+        *find_slot(guard, &guard->entries[i].key) = (uint32_t)i + 1;
+}
+
+static uint8_t task_attempt(const struct replay_guard_entry *entry, uint8_t task)
+{
+    if (entry->attempts)
+        return entry->attempts[task];
+    return task == entry->key.occurrence[0] ? entry->attempt : 0;
+}
+
+// Makes `key` cover the date and the lifetime of `other` too.
+static void extend(struct replay_guard_key *key, const struct replay_guard_key *other)
+{
+    key->due_ms = MAX_OF(key->due_ms, other->due_ms);
+    key->expires_ms = MAX_OF(key->expires_ms, other->expires_ms);
+    key->pool = key->pool ? key->pool : other->pool;
+}
+
+static struct replay_guard_entry *put(struct replay_guard *guard, struct replay_guard_key key,
+                                      uint16_t attempt, int64_t at_ms)
+{
+    assert(attempt > 0 && attempt <= UINT8_MAX);
+    if (guard->count * 4 >= guard->slot_count * 3)
+        rebuild(guard);
+    uint32_t *slot = find_slot(guard, &key);
+    if (!*slot) {
+        *APPEND(guard->entries, guard->count, guard->capacity) = (struct replay_guard_entry){.key = key};
+        *slot = (uint32_t)guard->count;
+    }
+    struct replay_guard_entry *entry = &guard->entries[*slot - 1];
+    const uint8_t task = key.occurrence[0], last = task_attempt(entry, task);
+    if (!entry->attempts && task != entry->key.occurrence[0]) {
+        entry->attempts = base_alloc(REPLAY_GUARD_TASK_COUNT, sizeof *entry->attempts);
+        entry->attempts[entry->key.occurrence[0]] = entry->attempt;
+    }
+    entry->attempt = MAX_OF(last, (uint8_t)attempt);
+    if (entry->attempts)
+        entry->attempts[task] = entry->attempt;
+    extend(&key, &entry->key);
+    entry->key = key;
+    entry->at_ms = at_ms;
+    return entry;
+}
+
+void replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
+                      int64_t at_ms)
+{
+    put(guard, *key, attempt, at_ms)->is_inherited = false;
+    if (guard->count > guard->evict_at_count)
+        replay_guard_expire(guard, at_ms);
+}
+
+void replay_guard_restore(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
+                          int64_t at_ms)
+{
+    put(guard, *key, attempt, at_ms)->is_inherited = true;
+}
+
+// --- queries ---
+
+static bool is_watermark(const struct replay_guard_entry *entry)
+{
+    return entry->key.dating == REPLAY_GUARD_WATERMARK;
 }
 
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    return guard->slot_count ? find_slot(guard, key)->attempt : 0;
-}
-
-void replay_guard_mark_inherited(struct replay_guard *guard)
-{
-    for (size_t i = 0; i < guard->slot_count; i++)
-        if (guard->slots[i].attempt)
-            guard->slots[i].is_inherited = true;
+    const struct replay_guard_entry *entry = find(guard, key);
+    return entry ? task_attempt(entry, key->occurrence[0]) : 0;
 }
 
 bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    return replay_guard_attempt(guard, key) && !find_slot(guard, key)->is_inherited;
+    const struct replay_guard_entry *entry = find(guard, key);
+    return entry && !entry->is_inherited;
 }
 
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms)
 {
-    const struct replay_guard_entry *entry = guard->slot_count ? find_slot(guard, key) : NULL;
-    return entry && entry->attempt && entry->key.series &&
+    const struct replay_guard_entry *entry = find(guard, key);
+    return entry && entry->key.dating == REPLAY_GUARD_BY_SCHEDULE &&
            entry->at_ms + offset_ms + REPLAY_GUARD_EARLY_MS < entry->key.due_ms;
 }
 
-static int compare_watermarks(const void *element, const void *key)
+static bool is_covered(const struct replay_guard *guard, uint64_t group, int64_t due_ms)
 {
-    const struct replay_guard_watermark *watermark = element;
-    const uint64_t *series = key;
-    return (watermark->series > *series) - (watermark->series < *series);
-}
-
-static bool find_watermark(const struct replay_guard *guard, uint64_t series, size_t *ret_at)
-{
-    return sorted_find(SORTED(guard->watermarks, guard->watermark_count, compare_watermarks), &series,
-                       ret_at);
+    const struct replay_guard_key key = replay_guard_watermark_of(group);
+    const struct replay_guard_entry *watermark = find(guard, &key);
+    return watermark && due_ms <= watermark->key.due_ms;
 }
 
 bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    size_t at;
-    return find_watermark(guard, key->series, &at) && key->due_ms <= guard->watermarks[at].due_ms;
-}
-
-void replay_guard_add_watermark(struct replay_guard *guard, uint64_t series, int64_t due_ms)
-{
-    size_t at;
-    if (find_watermark(guard, series, &at)) {
-        guard->watermarks[at].due_ms = MAX_OF(guard->watermarks[at].due_ms, due_ms);
-        return;
-    }
-    struct replay_guard_watermark *added =
-        SORTED_INSERT(guard->watermarks, guard->watermark_count, guard->watermark_capacity, at);
-    *added = (struct replay_guard_watermark){series, due_ms};
-}
-
-// Rehashes all entries into `slot_count` slots. Must be called after emptying a slot and before the next
-// lookup.
-static void rebuild(struct replay_guard *guard, size_t slot_count)
-{
-    struct replay_guard old = *guard;
-    guard->slots = base_alloc(slot_count, sizeof *guard->slots);
-    guard->slot_count = slot_count;
-    guard->count = 0;
-    for (size_t i = 0; i < old.slot_count; i++) {
-        if (old.slots[i].attempt == 0)
-            continue;
-        *find_slot(guard, &old.slots[i].key) = old.slots[i];
-        guard->count++;
-    }
-    free(old.slots);
-}
-
-// Evicts an entry. From now on, every due time of the same trigger up to and including this entry's is
-// treated as already started.
-static void evict(struct replay_guard *guard, struct replay_guard_entry *entry)
-{
-    if (entry->attempt && entry->key.series)
-        replay_guard_add_watermark(guard, entry->key.series, entry->key.due_ms);
-    entry->attempt = 0;
-}
-
-static int compare_series(const void *a, const void *b)
-{
-    const struct replay_guard_watermark *left = a, *right = b;
-    if (left->series != right->series)
-        return left->series < right->series ? -1 : 1;
-    return left->due_ms < right->due_ms ? -1 : left->due_ms > right->due_ms;
-}
-
-// Finds the trigger with the most entries and stores the median of their due times. Returns false if the
-// table holds only manual runs.
-static bool find_largest_series(const struct replay_guard *guard, struct replay_guard_watermark *ret_median)
-{
-    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(guard->count + 1, sizeof *dues);
-    size_t count = 0, best = 0, first = 0;
-    for (size_t i = 0; i < guard->slot_count; i++)
-        if (guard->slots[i].attempt && guard->slots[i].key.series)
-            dues[count++] =
-                (struct replay_guard_watermark){guard->slots[i].key.series, guard->slots[i].key.due_ms};
-    qsort(dues, count, sizeof *dues, compare_series);
-    for (size_t i = 0; i < count; i++) {
-        if (dues[i].series != dues[first].series)
-            first = i;
-        if (i - first + 1 > best) {
-            best = i - first + 1;
-            *ret_median = dues[first + (i - first) / 2];
-        }
-    }
-    return count > 0;
+    return key->dating != REPLAY_GUARD_BY_START &&
+           (is_covered(guard, key->series, key->due_ms) || is_covered(guard, key->pool, key->due_ms));
 }
 
 size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms)
 {
     size_t count = 0;
-    for (size_t i = 0; i < guard->slot_count; i++) {
-        const struct replay_guard_entry *entry = &guard->slots[i];
-        count += entry->attempt && entry->key.series == series && entry->at_ms > after_ms;
+    for (size_t i = 0; i < guard->count; i++) {
+        const struct replay_guard_entry *entry = &guard->entries[i];
+        count += entry->key.series == series && entry->at_ms > after_ms && !is_watermark(entry);
     }
     return count;
 }
 
-bool replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
-                      int64_t at_ms)
+// --- eviction ---
+
+struct member { // an entry in the order of eviction
+    uint64_t group;
+    int64_t due_ms; // INT64_MIN for the watermark of the group itself
+    struct replay_guard_entry *entry;
+};
+
+struct group {
+    const struct member *members; // oldest first
+    size_t count;
+    size_t spare_count; // members besides the group's watermark and its newest entry
+};
+
+struct groups {
+    struct member *members; // owned
+    struct group *items;    // owned
+    size_t count, capacity;
+};
+
+static void groups_deinit(struct groups *groups)
 {
-    struct replay_guard_watermark median;
-    assert(attempt > 0);
-    if (guard->count >= REPLAY_GUARD_COUNT_MAX && replay_guard_attempt(guard, key) == 0) {
-        if (!find_largest_series(guard, &median))
-            return false;
-        for (size_t i = 0; i < guard->slot_count; i++)
-            if (guard->slots[i].key.series == median.series && guard->slots[i].key.due_ms <= median.due_ms)
-                evict(guard, &guard->slots[i]);
-        rebuild(guard, guard->slot_count);
+    free(groups->members);
+    free(groups->items);
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    const struct member *left = a, *right = b;
+    if (left->group != right->group)
+        return left->group < right->group ? -1 : 1;
+    if (left->due_ms != right->due_ms)
+        return left->due_ms < right->due_ms ? -1 : 1;
+    return (left->entry > right->entry) - (left->entry < right->entry);
+}
+
+static struct groups sort_into_groups(const struct replay_guard *guard, bool by_pool)
+{
+    struct groups groups = {.members = base_alloc(guard->count + 1, sizeof *groups.members)};
+    size_t count = 0;
+    for (size_t i = 0; i < guard->count; i++) {
+        struct replay_guard_entry *entry = &guard->entries[i];
+        const uint64_t group = by_pool ? entry->key.pool : entry->key.series;
+        const bool is_first = is_watermark(entry) && entry->key.series == group;
+        if (group)
+            groups.members[count++] = (struct member){group, is_first ? INT64_MIN : entry->key.due_ms, entry};
     }
-    if (guard->count * 4 >= guard->slot_count * 3)
-        rebuild(guard, MAX_OF(guard->slot_count * 2, (size_t)SLOT_COUNT_MIN));
-    struct replay_guard_entry *entry = find_slot(guard, key);
-    if (entry->attempt == 0)
-        guard->count++;
-    *entry =
-        (struct replay_guard_entry){.key = *key, .at_ms = at_ms, .attempt = MAX_OF(attempt, entry->attempt)};
+    qsort(groups.members, count, sizeof *groups.members, compare_members);
+    for (size_t at = 0; at < count;) {
+        struct group group = {.members = &groups.members[at], .count = 1};
+        for (at++; at < count && groups.members[at].group == group.members->group; at++, group.count++)
+            group.spare_count += groups.members[at - 1].due_ms != INT64_MIN;
+        *APPEND(groups.items, groups.count, groups.capacity) = group;
+    }
+    return groups;
+}
+
+// Returns how many entries each group may keep, so that at most `spare_max` spare ones remain in all.
+static size_t fair_share(const struct groups *groups, size_t spare_max)
+{
+    size_t low = 0, high = spare_max;
+    while (low < high) {
+        const size_t middle = high - (high - low) / 2;
+        size_t sum = 0;
+        for (size_t i = 0; i < groups->count; i++)
+            sum += MIN_OF(groups->items[i].spare_count, middle);
+        if (sum <= spare_max)
+            low = middle;
+        else
+            high = middle - 1;
+    }
+    return low + 1;
+}
+
+// Merges all but the newest `kept_count` members into the group's watermark, which takes the first one's
+// place.
+static void cut_down(const struct group *group, size_t kept_count)
+{
+    if (group->count <= kept_count)
+        return;
+    struct replay_guard_entry watermark = {.key = replay_guard_watermark_of(group->members->group),
+                                           .attempt = 1};
+    for (size_t i = 0; i < group->count - kept_count; i++) {
+        struct replay_guard_entry *entry = group->members[i].entry;
+        extend(&watermark.key, &entry->key);
+        watermark.at_ms = MAX_OF(watermark.at_ms, entry->at_ms);
+        entry->attempt = 0;
+    }
+    free(group->members->entry->attempts);
+    *group->members->entry = watermark;
+}
+
+// Returns the start time of the oldest of the newest `count` entries, or INT64_MIN if there are no others.
+static int64_t newest_since_ms(const struct replay_guard *guard, size_t count)
+{
+    if (guard->count <= count)
+        return INT64_MIN;
+    AUTO_FREE int64_t *times = base_alloc(guard->count, sizeof *times);
+    for (size_t i = 0; i < guard->count; i++)
+        times[i] = guard->entries[i].at_ms;
+    qsort(times, guard->count, sizeof *times, sorted_by_int64);
+    return times[guard->count - count];
+}
+
+// Removes a series if all its members have expired and were started before `kept_since_ms`.
+static bool remove_if_expired(const struct group *series, int64_t wall_ms, int64_t kept_since_ms)
+{
+    for (size_t i = 0; i < series->count; i++) {
+        const struct replay_guard_entry *entry = series->members[i].entry;
+        if (entry->key.expires_ms > wall_ms || entry->at_ms >= kept_since_ms)
+            return false;
+    }
+    for (size_t i = 0; i < series->count; i++)
+        series->members[i].entry->attempt = 0;
     return true;
 }
 
-// Returns the start time of the oldest of the newest REPLAY_GUARD_COUNT_KEPT entries.
-static int64_t kept_since(const struct replay_guard *guard)
+// Counts the members from the first that was started at or after `since_ms`; at least the newest.
+static size_t count_recent(const struct group *series, int64_t since_ms)
 {
-    AUTO_FREE int64_t *times = base_alloc(guard->count + 1, sizeof *times);
-    size_t count = 0;
-    for (size_t i = 0; i < guard->slot_count; i++)
-        if (guard->slots[i].attempt)
-            times[count++] = guard->slots[i].at_ms;
-    qsort(times, count, sizeof *times, sorted_by_int64);
-    return times[count - REPLAY_GUARD_COUNT_KEPT];
+    size_t old_count = 0;
+    while (old_count + 1 < series->count && series->members[old_count].entry->at_ms < since_ms)
+        old_count++;
+    return series->count - old_count;
 }
 
-void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms)
+static void cut_down_series(struct replay_guard *guard, size_t count_max, int64_t wall_ms)
 {
-    for (size_t i = 0; i < guard->watermark_count; i++)
-        guard->watermarks[i].due_ms = MIN_OF(guard->watermarks[i].due_ms, now_ms);
-    for (size_t i = 0; i < guard->slot_count; i++)
-        if (guard->slots[i].key.series && guard->slots[i].key.due_ms > now_ms)
-            // Remove the entry without treating its due time as started, so that it can run again.
-            guard->slots[i].attempt = 0;
-    if (guard->slot_count)
-        rebuild(guard, guard->slot_count);
+    const int64_t kept_since_ms = newest_since_ms(guard, MIN_OF(count_max, (size_t)REPLAY_GUARD_COUNT_KEPT));
+    CLEANUP(groups_deinit) struct groups groups = sort_into_groups(guard, false);
+    const size_t share = fair_share(&groups, count_max);
+    const size_t disk_share = guard->disk_count_max ? fair_share(&groups, guard->disk_count_max) : share;
+    for (size_t i = 0; i < groups.count; i++) {
+        const struct group *series = &groups.items[i];
+        if (remove_if_expired(series, wall_ms, kept_since_ms))
+            continue;
+        const size_t reserved_count = series->members[series->count - 1].entry->key.reserved_count;
+        const size_t allowed_count = MIN_OF(share, MAX_OF(disk_share, reserved_count));
+        const size_t recent_count =
+            count_recent(series, MIN_OF(wall_ms - REPLAY_GUARD_AGE_MS, kept_since_ms));
+        cut_down(series, MIN_OF(allowed_count, recent_count));
+    }
+    rebuild(guard);
 }
 
-void replay_guard_expire(struct replay_guard *guard, int64_t now_ms)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < guard->watermark_count; i++)
-        if (guard->watermarks[i].due_ms > now_ms - REPLAY_GUARD_WATERMARK_AGE_MS)
-            guard->watermarks[kept++] = guard->watermarks[i];
-    guard->watermark_count = kept;
-    if (guard->count <= REPLAY_GUARD_COUNT_KEPT)
-        return;
-    int64_t since = MIN_OF(now_ms - REPLAY_GUARD_AGE_MS, kept_since(guard));
-    for (size_t i = 0; i < guard->slot_count; i++)
-        if (guard->slots[i].at_ms < since)
-            evict(guard, &guard->slots[i]);
-    rebuild(guard, guard->slot_count);
-}
-
-void replay_guard_mark_scheduled(struct replay_guard *guard, const struct replay_guard_key *key)
-{
-    find_slot(guard, key)->is_scheduled = key->series != 0;
-}
-
-void replay_guard_shrink(struct replay_guard *guard, size_t count_max)
+static void cut_down_pools(struct replay_guard *guard, size_t count_max)
 {
     if (guard->count <= count_max)
         return;
-    AUTO_FREE struct replay_guard_watermark *dues = base_alloc(guard->count, sizeof *dues);
-    size_t count = 0, series_count = 1;
-    for (const struct replay_guard_entry *at = guard->slots; at < guard->slots + guard->slot_count; at++)
-        if (at->attempt && at->is_scheduled)
-            dues[count++] = (struct replay_guard_watermark){at->key.series, at->key.due_ms};
-    if (count <= count_max)
-        return;
-    qsort(dues, count, sizeof *dues, compare_series);
-    for (size_t i = 1; i < count; i++)
-        series_count += dues[i].series != dues[i - 1].series;
-    const size_t kept = MAX_OF(count_max / series_count, (size_t)REPLAY_GUARD_SERIES_COUNT_MIN);
-    for (size_t i = 0; i + kept < count; i++)
-        if (dues[i].series == dues[i + kept].series)
-            replay_guard_add_watermark(guard, dues[i].series, dues[i].due_ms);
-    for (struct replay_guard_entry *at = guard->slots; at < guard->slots + guard->slot_count; at++)
-        if (at->is_scheduled && replay_guard_is_forgotten(guard, &at->key))
-            at->attempt = 0;
-    rebuild(guard, guard->slot_count);
+    CLEANUP(groups_deinit) struct groups groups = sort_into_groups(guard, true);
+    const size_t share = fair_share(&groups, count_max);
+    for (size_t i = 0; i < groups.count; i++)
+        cut_down(&groups.items[i], share);
+    rebuild(guard);
+}
+
+void replay_guard_expire(struct replay_guard *guard, int64_t wall_ms)
+{
+    const size_t count_max = guard->count_max ? guard->count_max : REPLAY_GUARD_COUNT_MAX;
+    cut_down_series(guard, count_max, wall_ms);
+    cut_down_pools(guard, count_max * REPLAY_GUARD_POOL_FACTOR);
+    guard->evict_at_count = guard->count + guard->count / 4;
+}
+
+void replay_guard_forget_ahead(struct replay_guard *guard, int64_t wall_ms)
+{
+    for (size_t i = 0; i < guard->count; i++) {
+        struct replay_guard_entry *entry = &guard->entries[i];
+        if (entry->key.due_ms <= wall_ms)
+            continue;
+        if (entry->key.dating == REPLAY_GUARD_BY_SCHEDULE)
+            entry->attempt = 0;
+        entry->key.due_ms = wall_ms;
+        entry->at_ms = wall_ms - HOUR_MS; // no longer counts towards a rate limit
+    }
+    rebuild(guard);
 }

@@ -1,62 +1,85 @@
 // replay_guard.h - replay guard: remembers which attempts of which occurrences have started, so that none
 // starts twice.
 //
-// The table is bounded. When it is full, the trigger with the most entries loses its older half, and a
-// watermark for that trigger makes everything due at or before the newest evicted entry count as started. A
-// job that runs every second therefore loses only its own late starts, and eviction never allows a second
-// start. Run requests have no due time, so they are kept until they are too old to be accepted.
+// An occurrence takes one entry, which the tasks of a run request share. The guard never refuses an entry. It
+// makes space by replacing the oldest entries of a group with a watermark: everything in that group that is
+// dated at or before the watermark counts as started, as with the left edge of an anti-replay window (RFC
+// 4303, 3.4.3). Eviction can therefore deny a late start, but does not allow a second one. Groups share the
+// space by max-min fairness, so only the largest ones lose entries.
+//
+// Eviction sorts the table, once each time that it has grown by a quarter.
 #ifndef NODE_RUNNER_EXEC_REPLAY_GUARD_H
 #define NODE_RUNNER_EXEC_REPLAY_GUARD_H
 
 #include "node/ledger/occurrence_id.h"
 
 enum {
-    REPLAY_GUARD_COUNT_MAX = 65536,
+    REPLAY_GUARD_COUNT_MAX = 65536,     // entries that all series share, besides the newest of each
+    REPLAY_GUARD_POOL_FACTOR = 6,       // pools are cut down when the whole table is this many times as large
     REPLAY_GUARD_COUNT_KEPT = 4096,     // number of newest entries that never expire, even if the clock jumps
-    REPLAY_GUARD_SERIES_COUNT_MIN = 32, // entries per trigger that replay_guard_shrink always keeps
+    REPLAY_GUARD_SERIES_COUNT_MIN = 32, // default of `reserved_count`
+    REPLAY_GUARD_TASK_COUNT = UINT8_MAX + 1,
 };
-#define REPLAY_GUARD_EARLY_MS         60000LL
-#define REPLAY_GUARD_AGE_MS           (8LL * 24 * 3600 * 1000)
-#define REPLAY_GUARD_WATERMARK_AGE_MS (400LL * 24 * 3600 * 1000)
+#define REPLAY_GUARD_EARLY_MS 60000LL
+#define REPLAY_GUARD_AGE_MS   (8LL * 24 * 3600 * 1000) // older entries are replaced with a watermark
+// Longer than any cause is valid (30 days), plus the time that its run may spend queued and retrying (9 days)
+#define REPLAY_GUARD_LIFETIME_MS (40LL * 24 * 3600 * 1000)
+
+// What the `due_ms` of a key is. The journal stores these numbers.
+enum replay_guard_dating {
+    REPLAY_GUARD_BY_SCHEDULE, // a due time, which comes again if the clock is set back
+    REPLAY_GUARD_BY_CAUSE,    // the time of a run request, event, upstream result, file change or line
+    // The time of the start, for an alert, member change or boot. Watermarks do not apply, because a repeat
+    // would have a later time.
+    REPLAY_GUARD_BY_START,
+    REPLAY_GUARD_WATERMARK, // the entry is the watermark of the group in `series`
+};
 
 struct replay_guard_key {
-    uint8_t occurrence[16];
-    // Identifies the trigger: a hash of (job, incarnation, schedule version, trigger, target), or 0 for a
-    // manual run
+    uint8_t occurrence[16]; // a hash; the tasks of a run request differ only in the first byte
+    // The group that is cut down first: one trigger and target of one schedule, or the run requests of a job
     uint64_t series;
+    // The group that is cut down if there are too many series: one kind of trigger in one namespace. It is 0
+    // in entries from 1.0.0, which are left to expire.
+    uint64_t pool;
     int64_t due_ms;
+    int64_t expires_ms;      // wall time from which the other runner rules deny every attempt
+    uint16_t reserved_count; // entries that the series keeps regardless of `disk_count_max`
+    uint8_t dating;          // enum replay_guard_dating
 };
 
 struct replay_guard_entry {
     struct replay_guard_key key;
     int64_t at_ms; // wall time of the last attempt
-    uint16_t attempt;
+    // Owned; the last attempt of each task, by the first byte of its key. NULL while only one has started.
+    uint8_t *attempts;
+    uint8_t attempt;   // the last attempt of the task in `key`; 0 marks an entry that is being removed
     bool is_inherited; // an earlier runner made the start
-    bool is_scheduled; // see replay_guard_mark_scheduled
 };
 
-struct replay_guard_watermark {
-    uint64_t series;
-    int64_t due_ms;
-};
-
+// A zeroed struct is an empty guard with the default bounds.
 struct replay_guard {
-    struct replay_guard_entry *slots; // owned hash table with open addressing; attempt 0 marks an empty slot
-    size_t slot_count, count;
-    struct replay_guard_watermark *watermarks; // owned; sorted by series
-    size_t watermark_count, watermark_capacity;
+    size_t count_max;      // replaces REPLAY_GUARD_COUNT_MAX unless 0
+    size_t disk_count_max; // a lower bound for a small disk, or 0
+
+    struct replay_guard_entry *entries; // owned; includes the watermarks
+    size_t count, capacity;
+    uint32_t *slots; // owned hash table with open addressing: an index into `entries` plus 1, or 0
+    size_t slot_count;
+    size_t evict_at_count;
 };
 
-// Returns the replay-guard key of an occurrence. A manual run is keyed only by its request's record id and
-// task number, so it runs once per node and task.
+// Returns the key of an occurrence, dated by its due time and without a pool; check_start() completes it. A
+// manual run is identified only by its request's record id and task number, so it runs once per node and
+// task.
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence);
+// Returns the key of a watermark that is to be restored.
+struct replay_guard_key replay_guard_watermark_of(uint64_t group);
 
 void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key);
-// Marks all entries as made by an earlier runner. Call after loading them.
-void replay_guard_mark_inherited(struct replay_guard *guard);
 // Returns true if this runner, not an earlier one, started the occurrence.
 bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key);
 // Returns true if the occurrence was started too early: its recorded start time, corrected by the clock
@@ -64,26 +87,21 @@ bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_g
 // start, so the occurrence must still run at its real due time.
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,
                             int64_t offset_ms);
-// Returns true if the due time is so old that its trigger's entries for that period were evicted. The run may
-// then already have started.
+// Returns true if a watermark covers the occurrence, so that it may already have started.
 bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key);
-
-// Counts the occurrences of one trigger (`series`) whose last attempt started after wall time `after_ms`.
+// Counts the occurrences of one series whose last attempt started after wall time `after_ms`.
 size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms);
-// Records an attempt. Returns false if the table is full of run requests, which cannot be evicted.
-bool replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
-                      int64_t at_ms) WARN_UNUSED;
-void replay_guard_add_watermark(struct replay_guard *guard, uint64_t series, int64_t due_ms);
-// Forgets starts with due times after `now_ms`. They were made while the clock was ahead, and must run again
-// when their time comes.
-void replay_guard_forget_ahead(struct replay_guard *guard, int64_t now_ms);
-// Evicts entries older than REPLAY_GUARD_AGE_MS, except the newest REPLAY_GUARD_COUNT_KEPT.
-void replay_guard_expire(struct replay_guard *guard, int64_t now_ms);
-// Notes that an added key has the due time of a schedule, so that a watermark can replace its entry. That is
-// not so for an event: its time may differ in a repeated request, and its entry counts towards a rate limit.
-void replay_guard_mark_scheduled(struct replay_guard *guard, const struct replay_guard_key *key);
-// If more than `count_max` entries are marked as scheduled, evicts each trigger's oldest beyond an equal
-// share.
-void replay_guard_shrink(struct replay_guard *guard, size_t count_max);
+
+// Records that `attempt` (1 to 255) starts at wall time `at_ms`, and evicts if the table has grown enough.
+void replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
+                      int64_t at_ms);
+// Records a start or watermark of an earlier runner. Evicts nothing.
+void replay_guard_restore(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
+                          int64_t at_ms);
+// Call when the clock was set back. Forgets the scheduled starts that are due after `wall_ms`, which must run
+// again when their time comes, and moves all other dates back to `wall_ms`.
+void replay_guard_forget_ahead(struct replay_guard *guard, int64_t wall_ms);
+// Drops the series that have expired, and evicts the entries that are too old or too many.
+void replay_guard_expire(struct replay_guard *guard, int64_t wall_ms);
 
 #endif

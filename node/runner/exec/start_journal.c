@@ -6,18 +6,19 @@
 #include "proto/base/sorted_array.h"
 
 enum entry_kind {
+    ENTRY_OLD_STARTED = 1,     // like ENTRY_STARTED, with a short key. Only 1.0.0 wrote the ENTRY_OLD kinds.
+    ENTRY_ENDED,               // payload: ENDED frame
+    ENTRY_ACKNOWLEDGED,        // payload: run id
+    ENTRY_OLD_GUARD,           // payload: short key, attempt number, start time
+    ENTRY_OLD_WATERMARK,       // payload: series, due time
+    ENTRY_OLD_GUARD_SCHEDULED, // like ENTRY_OLD_GUARD, for a due time of a schedule
     // A run is starting. Payload: its replay-guard key, the kernel's boot id, and the STARTED frame.
-    ENTRY_STARTED = 1,
-    ENTRY_ENDED,        // payload: ENDED frame
-    ENTRY_ACKNOWLEDGED, // payload: run id
-    // Remembers an attempt that has started, so that it cannot start again. Payload: replay-guard key,
-    // attempt number, start time.
-    ENTRY_REPLAY_GUARD,
-    // Marks all due times of a trigger up to a given one as started. Payload: the trigger's hash, and that
-    // due time.
-    ENTRY_WATERMARK,
-    ENTRY_REPLAY_GUARD_SCHEDULED, // like ENTRY_REPLAY_GUARD, for an entry with `is_scheduled`
+    ENTRY_STARTED,
+    // An entry of the replay guard. Payload: key, start time, and ranges {first task, last task, attempt}.
+    ENTRY_GUARD,
 };
+
+#define OLD_LIFETIME_MS (400LL * 24 * 3600 * 1000) // how long 1.0.0 remembered a due time
 
 // A run whose result the network process has not yet stored. Its latest journal entry is kept so that
 // compaction can write it to the new file.
@@ -31,15 +32,40 @@ static void add_key(struct buffer *out, const struct replay_guard_key *key)
     buffer_add(out, key->occurrence, sizeof key->occurrence);
     buffer_add_u64(out, key->series);
     buffer_add_u64(out, (uint64_t)key->due_ms);
+    buffer_add_u64(out, key->pool);
+    buffer_add_u64(out, (uint64_t)key->expires_ms);
+    buffer_add_u16(out, key->reserved_count);
+    buffer_add_u8(out, key->dating);
 }
 
-static struct replay_guard_key read_key(struct reader *reader)
+static struct replay_guard_key read_short_key(struct reader *reader)
 {
-    struct replay_guard_key key;
+    struct replay_guard_key key = {0};
     reader_copy(reader, key.occurrence, sizeof key.occurrence);
     key.series = reader_u64(reader);
     key.due_ms = (int64_t)reader_u64(reader);
     return key;
+}
+
+static struct replay_guard_key read_key(struct reader *reader)
+{
+    struct replay_guard_key key = read_short_key(reader);
+    key.pool = reader_u64(reader);
+    key.expires_ms = (int64_t)reader_u64(reader);
+    key.reserved_count = reader_u16(reader);
+    key.dating = reader_u8(reader);
+    return key;
+}
+
+// Completes a key from 1.0.0. That of a run request names no job, so it becomes a series of its own.
+static void complete_short_key(struct replay_guard_key *key, bool is_scheduled, int64_t at_ms)
+{
+    if (!key->series)
+        key->series = bytes_load(key->occurrence + 1, sizeof key->series) | 1;
+    key->expires_ms =
+        MIN_OF(at_ms, LIMIT_WALL_MS_MAX) + (is_scheduled ? OLD_LIFETIME_MS : REPLAY_GUARD_LIFETIME_MS);
+    key->reserved_count = is_scheduled ? REPLAY_GUARD_SERIES_COUNT_MIN : UINT16_MAX;
+    key->dating = is_scheduled ? REPLAY_GUARD_BY_SCHEDULE : REPLAY_GUARD_BY_CAUSE;
 }
 
 static int compare(const void *element, const void *run)
@@ -86,10 +112,15 @@ struct started {
 static bool read_started(struct bytes payload, struct started *ret)
 {
     struct reader reader = reader_of(payload);
-    (void)reader_u8(&reader);
-    ret->key = read_key(&reader);
+    struct frame *frame = &ret->leftover.frame;
+    const bool is_old = reader_u8(&reader) == ENTRY_OLD_STARTED;
+    ret->key = is_old ? read_short_key(&reader) : read_key(&reader);
     reader_copy(&reader, ret->leftover.boot, sizeof ret->leftover.boot);
-    return frame_decode(reader.rest, &ret->leftover.frame) == 0 && ret->leftover.frame.kind == FRAME_STARTED;
+    if (frame_decode(reader.rest, frame) != 0 || frame->kind != FRAME_STARTED)
+        return false;
+    if (is_old)
+        complete_short_key(&ret->key, hash_is_zero(&frame->start.cause_record), frame->started_ms);
+    return true;
 }
 
 static bool read_ended(struct bytes payload, struct frame *ret)
@@ -97,24 +128,43 @@ static bool read_ended(struct bytes payload, struct frame *ret)
     return frame_decode(bytes_of(payload.data + 1, payload.size - 1), ret) == 0 && ret->kind == FRAME_ENDED;
 }
 
-static bool remember_start(struct journal *journal, const struct replay_guard_key *key,
-                           const struct frame *frame)
+static void restore(struct journal *journal, const struct replay_guard_key *key, uint16_t attempt,
+                    int64_t at_ms)
 {
-    if (!replay_guard_add(&journal->guard, key, frame->start.attempt, frame->started_ms))
-        return false;
-    if (hash_is_zero(&frame->start.cause_record) && key->due_ms == frame->start.due_ms)
-        replay_guard_mark_scheduled(&journal->guard, key);
-    return true;
+    if (attempt > 0 && attempt <= LIMIT_ATTEMPT_MAX)
+        replay_guard_restore(&journal->guard, key, attempt, at_ms);
 }
 
-static void load_guard(struct journal *journal, struct reader *reader, bool is_scheduled)
+static void load_guard(struct journal *journal, struct reader *reader)
 {
     struct replay_guard_key key = read_key(reader);
+    const int64_t at_ms = (int64_t)reader_u64(reader);
+    while (reader->rest.size && !reader->failed) {
+        const uint8_t first = reader_u8(reader), last = reader_u8(reader), attempt = reader_u8(reader);
+        for (unsigned task = first; task <= last; task++) {
+            key.occurrence[0] = (uint8_t)task;
+            restore(journal, &key, attempt, at_ms);
+        }
+    }
+}
+
+static void load_old_guard(struct journal *journal, struct reader *reader, bool is_scheduled)
+{
+    struct replay_guard_key key = read_short_key(reader);
     uint16_t attempt = reader_u16(reader);
     int64_t at_ms = (int64_t)reader_u64(reader);
-    if (reader_is_done(reader) && attempt > 0 && replay_guard_add(&journal->guard, &key, attempt, at_ms) &&
-        is_scheduled)
-        replay_guard_mark_scheduled(&journal->guard, &key);
+    complete_short_key(&key, is_scheduled, at_ms);
+    if (reader_is_done(reader))
+        restore(journal, &key, attempt, at_ms);
+}
+
+static void load_old_watermark(struct journal *journal, struct reader *reader)
+{
+    struct replay_guard_key key = replay_guard_watermark_of(reader_u64(reader));
+    key.due_ms = (int64_t)reader_u64(reader);
+    key.expires_ms = MIN_OF(key.due_ms, LIMIT_WALL_MS_MAX) + OLD_LIFETIME_MS;
+    if (reader_is_done(reader))
+        restore(journal, &key, 1, key.due_ms);
 }
 
 static void load_started(struct journal *journal, struct bytes payload)
@@ -123,8 +173,8 @@ static void load_started(struct journal *journal, struct bytes payload)
     if (!read_started(payload, &started))
         return;
     const struct frame *frame = &started.leftover.frame;
-    bool is_added = remember_start(journal, &started.key, frame);
-    if (is_added && !find_open(journal, &frame->run))
+    restore(journal, &started.key, frame->start.attempt, frame->started_ms);
+    if (!find_open(journal, &frame->run))
         buffer_add(&get_open(journal, &frame->run)->entry, payload.data, payload.size);
 }
 
@@ -144,7 +194,7 @@ static void load_entry(void *context, struct bytes payload)
     struct journal *journal = context;
     struct reader *reader = &(struct reader){.rest = payload};
     enum entry_kind kind = (enum entry_kind)reader_u8(reader);
-    if (kind == ENTRY_STARTED) {
+    if (kind == ENTRY_STARTED || kind == ENTRY_OLD_STARTED) {
         load_started(journal, payload);
     } else if (kind == ENTRY_ENDED) {
         load_ended(journal, payload);
@@ -154,35 +204,41 @@ static void load_entry(void *context, struct bytes payload)
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
             remove_open(journal, open);
-    } else if (kind == ENTRY_REPLAY_GUARD || kind == ENTRY_REPLAY_GUARD_SCHEDULED) {
-        load_guard(journal, reader, kind == ENTRY_REPLAY_GUARD_SCHEDULED);
-    } else if (kind == ENTRY_WATERMARK) {
-        uint64_t series = reader_u64(reader);
-        int64_t due_ms = (int64_t)reader_u64(reader);
-        if (reader_is_done(reader))
-            replay_guard_add_watermark(&journal->guard, series, due_ms);
+    } else if (kind == ENTRY_GUARD) {
+        load_guard(journal, reader);
+    } else if (kind == ENTRY_OLD_GUARD || kind == ENTRY_OLD_GUARD_SCHEDULED) {
+        load_old_guard(journal, reader, kind == ENTRY_OLD_GUARD_SCHEDULED);
+    } else if (kind == ENTRY_OLD_WATERMARK) {
+        load_old_watermark(journal, reader);
+    }
+}
+
+static void add_task_ranges(struct buffer *out, const struct replay_guard_entry *entry)
+{
+    if (!entry->attempts) {
+        const uint8_t range[] = {entry->key.occurrence[0], entry->key.occurrence[0], entry->attempt};
+        buffer_add(out, range, sizeof range);
+        return;
+    }
+    for (unsigned first = 0, end = 0; first < REPLAY_GUARD_TASK_COUNT; first = end) {
+        while (end < REPLAY_GUARD_TASK_COUNT && entry->attempts[end] == entry->attempts[first])
+            end++;
+        const uint8_t range[] = {(uint8_t)first, (uint8_t)(end - 1), entry->attempts[first]};
+        if (entry->attempts[first])
+            buffer_add(out, range, sizeof range);
     }
 }
 
 static void write_guard(struct append_log *fresh, const struct replay_guard *guard)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
-    for (size_t i = 0; i < guard->watermark_count; i++) {
+    for (size_t i = 0; i < guard->count; i++) {
+        const struct replay_guard_entry *entry = &guard->entries[i];
         buffer_clear(&out);
-        buffer_add_u8(&out, ENTRY_WATERMARK);
-        buffer_add_u64(&out, guard->watermarks[i].series);
-        buffer_add_u64(&out, (uint64_t)guard->watermarks[i].due_ms);
-        append_log_append_buffered(fresh, buffer_view(&out));
-    }
-    for (size_t i = 0; i < guard->slot_count; i++) {
-        const struct replay_guard_entry *entry = &guard->slots[i];
-        if (entry->attempt == 0)
-            continue;
-        buffer_clear(&out);
-        buffer_add_u8(&out, entry->is_scheduled ? ENTRY_REPLAY_GUARD_SCHEDULED : ENTRY_REPLAY_GUARD);
+        buffer_add_u8(&out, ENTRY_GUARD);
         add_key(&out, &entry->key);
-        buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
+        add_task_ranges(&out, entry);
         append_log_append_buffered(fresh, buffer_view(&out));
     }
 }
@@ -198,9 +254,11 @@ static void write_compacted(void *context, struct append_log *fresh)
 static int compact(struct journal *journal, int64_t wall_ms)
 {
     replay_guard_expire(&journal->guard, wall_ms);
-    replay_guard_shrink(&journal->guard, journal->budget.remembered_start_count);
     int r = append_log_replace(&journal->log, write_compacted, journal);
-    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, journal->budget.journal_growth_bytes);
+    // The largest replay guard takes half of the largest file.
+    const uint64_t growth_max_bytes =
+        MIN_OF(journal->budget.journal_growth_bytes, (uint64_t)APPEND_LOG_FILE_SIZE_MAX / 4);
+    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, growth_max_bytes);
     journal->compact_at_bytes = MAX_OF(journal->log.size_bytes + growth_bytes, journal->budget.journal_bytes);
     return r;
 }
@@ -216,8 +274,8 @@ static void report_leftovers(struct journal *journal, journal_leftover_fn *repor
     for (size_t i = 0; i < journal->open_count; i++) {
         struct bytes entry = buffer_view(&journal->open[i]->entry);
         struct started started = {0};
-        bool is_valid = entry.data[0] == ENTRY_STARTED ? read_started(entry, &started)
-                                                       : read_ended(entry, &started.leftover.frame);
+        bool is_valid = entry.data[0] == ENTRY_ENDED ? read_ended(entry, &started.leftover.frame)
+                                                     : read_started(entry, &started);
         if (is_valid)
             report(context, &started.leftover);
     }
@@ -228,8 +286,8 @@ int journal_open(struct journal *journal, int directory, int64_t wall_ms, journa
 {
     *journal = (struct journal){.log.fd = -1, .budget = disk_budget_of(directory)};
     journal->compact_at_bytes = journal->budget.journal_bytes;
+    journal->guard.disk_count_max = journal->budget.remembered_start_count;
     int r = append_log_open(&journal->log, directory, "journal", load_entry, journal);
-    replay_guard_mark_inherited(&journal->guard);
     // If the disk is too full to compact, keep using the old file, which is still valid.
     if (r == 0 && journal->log.size_bytes > journal->compact_at_bytes)
         r = compact(journal, wall_ms);
@@ -257,8 +315,7 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 {
     const struct frame *frame = &start->frame;
     assert(frame->kind == FRAME_STARTED);
-    if (!remember_start(journal, key, frame))
-        return JOURNAL_FULL;
+    replay_guard_add(&journal->guard, key, frame->start.attempt, frame->started_ms);
     struct journal_open_run *open = get_open(journal, &frame->run);
     buffer_clear(&open->entry);
     buffer_add_u8(&open->entry, ENTRY_STARTED);

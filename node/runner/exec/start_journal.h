@@ -14,12 +14,6 @@
 #include "node/runner/exec/replay_guard.h"
 #include "proto/local/runner_frame.h"
 
-enum {
-    // Returned by journal_start if the table that prevents a manual run from starting twice is full; the run
-    // must not start
-    JOURNAL_FULL = 1,
-};
-
 struct journal {
     struct append_log log;
     struct replay_guard guard;
@@ -45,7 +39,7 @@ int journal_open(struct journal *journal, int directory, int64_t wall_ms, journa
                  void *context) WARN_UNUSED;
 void journal_close(struct journal *journal); // Closes the journal. May be called even if journal_open failed.
 
-// Records the start of a run; call it before exec. Returns 0, JOURNAL_FULL or -errno.
+// Records the start of a run; call it before exec.
 int journal_start(struct journal *journal, const struct journal_leftover *start,
                   const struct replay_guard_key *key) WARN_UNUSED;
 // Records a result. `ended` is the FRAME_ENDED that is sent to the network process.

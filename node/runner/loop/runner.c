@@ -411,6 +411,14 @@ static void renew_reserve_file(struct runner *runner, uint64_t now_ms)
     (void)reserve_file_make(runner->dir.runner, runner->journal.budget.runner_reserve_bytes);
 }
 
+static void expire_starts(struct runner *runner, uint64_t now_ms)
+{
+    if (now_ms < runner->expire_at_ms)
+        return;
+    runner->expire_at_ms = now_ms + RUNNER_EXPIRE_MS;
+    replay_guard_expire(&runner->journal.guard, clock_wall_ms());
+}
+
 // Restarts the network process with the newly resolved addresses as its arguments.
 static void update_addresses(struct runner *runner)
 {
@@ -511,6 +519,7 @@ static void tick(struct runner *runner)
         run_revocation_tick(runner);
         resend_zones(runner, now_ms);
         renew_reserve_file(runner, now_ms);
+        expire_starts(runner, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);
         update_watches(runner, now_ms);
         runner_update_streams(runner, now_ms);

@@ -34,6 +34,7 @@ enum {
     RUNNER_SYNC_MS = 1000,  // maximum delay before a journal entry is synced
     RUNNER_LINGER_MS = 500, // during a stop, the time for the last results to reach the replicas
     RUNNER_RESERVE_MS = 60000,
+    RUNNER_EXPIRE_MS = 3600 * 1000,
     // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
     RUNNER_SWEEP_MS = 20,
     RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about killing leftover processes
@@ -92,6 +93,7 @@ struct runner {
     uint64_t beat_at_ms;
     uint64_t active_ms;     // time of the last signal, watcher report or frame other than a heartbeat
     int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
+    uint64_t expire_at_ms;  // when to drop expired entries from the replay guard
     uint64_t reserve_at_ms; // when to check that the file which reserves disk space still exists
     uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported
     uint64_t sync_at_ms;    // when to sync the journal, or UINT64_MAX if it is clean

@@ -247,9 +247,7 @@ void start_run(struct runner *runner, const struct check *check)
     durable_start_sync_soon(runner);
     if (r == 0)
         check_charge(check, &runner->rate_limit);
-    if (r == JOURNAL_FULL) {
-        start_deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
-    } else if (r != 0) {
+    if (r != 0) {
         runner_journal_failed(runner, r);
         start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "proto/record/spread_settings.h"
 #include "tests/unit/support/support_dir.h"
 
 #define NOW 1790000000000LL
@@ -71,7 +72,9 @@ static struct replay_guard_key key_of(const char *job, uint16_t trigger, int64_t
     snprintf(occurrence.job, sizeof occurrence.job, "%s", job);
     if (trigger == OCCURRENCE_RUN_REQUEST)
         memcpy(occurrence.cause.b, &due_ms, sizeof due_ms);
-    return replay_guard_key_of(&occurrence);
+    struct replay_guard_key key = replay_guard_key_of(&occurrence);
+    key.expires_ms = NOW + REPLAY_GUARD_LIFETIME_MS;
+    return key;
 }
 
 static struct run_id run_number(uint64_t number)
@@ -230,9 +233,10 @@ static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **s
     const struct replay_guard *guard = &fixture->journal.guard;
     const struct replay_guard_key weekly = key_of("main/weekly", 0, NOW);
     assert_int_equal(start(fixture, 10000, &weekly, 1), 0);
-    for (int64_t i = 1; i <= 100; i++) { // stand for starts by events, which are not marked as scheduled
-        const struct replay_guard_key key = key_of("main/event", 0, NOW + i);
-        assert_true(replay_guard_add(&fixture->journal.guard, &key, 1, NOW));
+    for (int64_t i = 1; i <= 100; i++) { // stand for starts by events, which count towards a rate limit
+        struct replay_guard_key key = key_of("main/event", 0, NOW + i);
+        key.reserved_count = 100;
+        replay_guard_add(&fixture->journal.guard, &key, 1, NOW);
     }
     for (uint64_t i = 1; i <= 2000; i++) {
         const struct replay_guard_key key = key_of("main/a", 0, NOW + (int64_t)i);
@@ -240,11 +244,11 @@ static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **s
         acknowledge(fixture, i);
         if (i % 200)
             continue;
-        fixture->journal.budget.remembered_start_count = 100;
+        fixture->journal.guard.disk_count_max = 100;
         fixture->journal.compact_at_bytes = 0;
         assert_true(journal_compact_if_large(&fixture->journal, NOW));
         reopen(fixture);
-        assert_int_equal(guard->count, 1 + 100 + 50);
+        assert_int_equal(guard->count, 1 + 100 + 50 + 2); // with the newest start and a watermark
     }
     assert_int_equal(replay_guard_attempt(guard, &weekly), 1);
     for (int64_t i = 1; i <= 2001; i++) {
@@ -254,87 +258,60 @@ static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **s
     }
 }
 
-static void eviction_hits_the_busy_trigger_and_allows_no_duplicate(void **state)
+static struct replay_guard_key task_key(unsigned index)
 {
-    struct replay_guard seen = {0};
-    struct replay_guard_key weekly = key_of("main/weekly", 0, 7), key;
-    (void)state;
-    assert_true(replay_guard_add(&seen, &weekly, 1, NOW));
-    const int64_t count = REPLAY_GUARD_COUNT_MAX + 1000;
-    for (int64_t due = 1; due <= count; due++) {
-        key = key_of("main/each-second", 0, due);
-        assert_int_equal(replay_guard_attempt(&seen, &key), 0);
-        assert_false(replay_guard_is_forgotten(&seen, &key));
-        assert_true(replay_guard_add(&seen, &key, 1, NOW));
-    }
-    assert_true(seen.count <= REPLAY_GUARD_COUNT_MAX);
-    assert_int_equal(replay_guard_attempt(&seen, &weekly), 1);
-    assert_false(replay_guard_is_forgotten(&seen, &weekly));
-    for (int64_t due = 1; due <= count; due++) {
-        key = key_of("main/each-second", 0, due);
-        assert_true(replay_guard_attempt(&seen, &key) == 1 || replay_guard_is_forgotten(&seen, &key));
-    }
-    replay_guard_deinit(&seen);
+    const struct ledger_occurrence task = {
+        .job = "main/batch",
+        .trigger = OCCURRENCE_RUN_REQUEST,
+        .cause = {{(uint8_t)(index / 256), 1}},
+        .target = spread_target((struct spread_task){.number = (uint16_t)(index % 256 + 1), .count = 256})};
+    return replay_guard_key_of(&task);
 }
 
-static void run_requests_are_never_evicted(void **state)
+// Appends a remembered start as 1.0.0 wrote it.
+static void append_old(struct fixture *fixture, uint8_t kind, const struct replay_guard_key *key,
+                       uint16_t attempt)
 {
-    struct replay_guard seen = {0};
-    struct replay_guard_key key;
-    (void)state;
-    for (int64_t i = 0; i < REPLAY_GUARD_COUNT_MAX; i++) {
-        key = key_of("main/a", OCCURRENCE_RUN_REQUEST, i + 1);
-        assert_true(replay_guard_add(&seen, &key, 1, NOW));
-    }
-    key = key_of("main/a", OCCURRENCE_RUN_REQUEST, REPLAY_GUARD_COUNT_MAX + 1);
-    assert_false(replay_guard_add(&seen, &key, 1, NOW));
-    key = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
-    assert_true(replay_guard_add(&seen, &key, 2, NOW)); // a retry of a known request needs no new entry
-    replay_guard_deinit(&seen);
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    buffer_add_u8(&out, kind);
+    buffer_add(&out, key->occurrence, sizeof key->occurrence);
+    buffer_add_u64(&out, key->series);
+    buffer_add_u64(&out, (uint64_t)key->due_ms);
+    buffer_add_u16(&out, attempt);
+    buffer_add_u64(&out, NOW);
+    append_log_append_buffered(&fixture->journal.log, buffer_view(&out));
 }
 
-static void starts_of_future_due_times_are_forgotten(void **state)
+static void full_journal_of_1_0_0_shrinks_and_forgets_nothing(void **state)
 {
-    const int64_t hour_ms = 3600000;
-    struct replay_guard seen = {0};
-    struct replay_guard_key past = key_of("main/a", 0, NOW - 1), ahead = key_of("main/a", 0, NOW + hour_ms),
-                            request = key_of("main/a", OCCURRENCE_RUN_REQUEST, 1);
-    (void)state;
-    assert_true(replay_guard_add(&seen, &past, 1, NOW));
-    assert_true(replay_guard_add(&seen, &ahead, 1, NOW + hour_ms));
-    assert_true(replay_guard_add(&seen, &request, 1, NOW + hour_ms));
-    replay_guard_add_watermark(&seen, ahead.series, NOW + 2 * hour_ms);
-    assert_false(replay_guard_was_early(&seen, &ahead, 0));
-    assert_true(replay_guard_was_early(&seen, &ahead, -hour_ms)); // started while the clock was an hour ahead
-    replay_guard_forget_ahead(&seen, NOW);
-    assert_int_equal(replay_guard_attempt(&seen, &past), 1);
-    assert_int_equal(replay_guard_attempt(&seen, &ahead), 0);
-    assert_int_equal(replay_guard_attempt(&seen, &request), 1);
-    assert_false(replay_guard_is_forgotten(&seen, &ahead));
-    assert_true(replay_guard_is_forgotten(&seen, &past));
-    replay_guard_deinit(&seen);
-}
-
-static void expiry_keeps_the_newest_entries(void **state)
-{
-    struct replay_guard seen = {0};
-    struct replay_guard_key key;
-    (void)state;
-    for (int64_t i = 0; i < REPLAY_GUARD_COUNT_KEPT; i++) {
-        key = key_of("main/a", 0, i);
-        assert_true(replay_guard_add(&seen, &key, 1, NOW + i));
+    struct fixture *fixture = *state;
+    const struct replay_guard *guard = &fixture->journal.guard;
+    const struct replay_guard_key evicted = key_of("main/a", 0, NOW - 2), kept = key_of("main/a", 0, NOW - 1),
+                                  next = key_of("main/a", 0, NOW);
+    CLEANUP(buffer_deinit) struct buffer watermark = {0};
+    buffer_add_u8(&watermark, 5);
+    buffer_add_u64(&watermark, evicted.series);
+    buffer_add_u64(&watermark, (uint64_t)evicted.due_ms);
+    append_log_append_buffered(&fixture->journal.log, buffer_view(&watermark));
+    append_old(fixture, 6, &kept, 1);
+    for (unsigned i = 1; i < 65536; i++) {
+        struct replay_guard_key key = task_key(i);
+        key.series = 0;
+        append_old(fixture, 4, &key, i % 100 ? 1 : 2);
     }
-    replay_guard_expire(&seen, NOW + 100 * REPLAY_GUARD_AGE_MS);
-    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT);
-    key = key_of("main/a", 0, REPLAY_GUARD_COUNT_KEPT);
-    assert_true(replay_guard_add(&seen, &key, 1, NOW + REPLAY_GUARD_COUNT_KEPT));
-    replay_guard_expire(&seen, NOW + REPLAY_GUARD_AGE_MS / 2);
-    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT + 1);
-    replay_guard_expire(&seen, NOW + 100 * REPLAY_GUARD_AGE_MS);
-    assert_int_equal(seen.count, REPLAY_GUARD_COUNT_KEPT);
-    key = key_of("main/a", 0, 0);
-    assert_true(replay_guard_is_forgotten(&seen, &key));
-    replay_guard_deinit(&seen);
+    assert_int_equal(append_log_sync(&fixture->journal.log), 0);
+    reopen(fixture); // converts the file
+    reopen(fixture);
+    assert_int_equal(guard->count, 256 + 2);
+    assert_in_range(fixture->journal.log.size_bytes, 1, 256 * 100);
+    for (unsigned i = 0; i < 65536; i += 5) {
+        const struct replay_guard_key key = task_key(i);
+        assert_int_equal(replay_guard_attempt(guard, &key), i % 100 ? 1 : i ? 2 : 0);
+    }
+    assert_true(replay_guard_is_forgotten(guard, &evicted));
+    assert_int_equal(replay_guard_attempt(guard, &kept), 1);
+    assert_false(replay_guard_is_forgotten(guard, &next));
+    assert_int_equal(start(fixture, 1, &next, 1), 0);
 }
 
 int main(void)
@@ -349,10 +326,7 @@ int main(void)
         TEST(run_request_is_identified_by_its_cause_only),
         TEST(torn_start_record_is_discarded),
         TEST(compaction_keeps_live_entries_and_shrinks_the_file),
-        cmocka_unit_test(eviction_hits_the_busy_trigger_and_allows_no_duplicate),
-        cmocka_unit_test(run_requests_are_never_evicted),
-        cmocka_unit_test(starts_of_future_due_times_are_forgotten),
-        cmocka_unit_test(expiry_keeps_the_newest_entries),
+        TEST(full_journal_of_1_0_0_shrinks_and_forgets_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
