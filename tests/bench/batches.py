@@ -1,13 +1,18 @@
-"""Trivial tasks by `submit` and `wait` on one node, beside GNU parallel with a job log and the same number of slots."""
+"""Trivial tasks by `submit` and `wait` on one node, beside GNU parallel with a job log and the same number of slots;
+and very many of them, beside a scheduled job."""
 import os
 import shutil
+import statistics
+import struct
 import subprocess
 import time
 
 import fleet
+import processes
 import tables
 
 TASK_COUNT = 2000
+BATCH_TASK_COUNT_MAX = 10000
 LINES = "".join(f"{number}\n" for number in range(TASK_COUNT))
 
 
@@ -38,3 +43,48 @@ def measure(table, rounds):
                 time.sleep(1)  # the agent's last writes must not slow the baseline
                 theirs = tables.seconds_of(lambda: run_parallel(agents.path("joblog"), slots))
                 table.add(f"{TASK_COUNT} tasks on {slots} slots, beside GNU parallel", ours, theirs, "s", "<= 1.0")
+
+
+def read_marks(path):
+    """Returns the (due time, delay) of each start that bench_mark recorded, in ms."""
+    with open(path, "a+b") as file:
+        file.seek(0)
+        return [(due // 1000, (start - due) / 1000) for due, start in struct.iter_unpack("qq", file.read())]
+
+
+def await_marks(path):
+    count = len(read_marks(path))
+    fleet.wait_until(lambda: len(read_marks(path)) >= count + 3, 120, "the scheduled job runs")
+
+
+def measure_endurance(table, _rounds, build, task_count):
+    """Runs `task_count` tasks on one node, once, while a job is due every second. Prints the cost of each batch."""
+    with tables.Agents() as agents:
+        node, path = agents.first_node(), agents.path("marks")
+        node.add("beat", "--every", "1s", "--", os.path.join(build, "tests", "bench", "bench_mark"), path)
+        await_marks(path)
+        pids, ok_count, costs_ms = (node.runner, node.network_process()), 0, []
+        for first in range(0, task_count, BATCH_TASK_COUNT_MAX):
+            count, seen = min(BATCH_TASK_COUNT_MAX, task_count - first), len(read_marks(path))
+            before = sum(map(processes.cpu_seconds_of, pids))
+            node.run("submit", "--batch", f"b{first}", "--each-line", "-", *fleet.USER, "--", "/bin/true",
+                     stdin="x\n" * count)
+            ok_count += node.ask("wait", f"b{first}", status=None, timeout=3600)["tasks_ok"]
+            costs_ms.append(1000 * (sum(map(processes.cpu_seconds_of, pids)) - before) / count)
+            delays = [delay for _, delay in read_marks(path)[seen - 1:]]
+            runner_mb, network_mb = (processes.private_bytes_of(pid) / 1e6 for pid in pids)
+            print(f"{ok_count} of {first + count} tasks ok: {costs_ms[-1]:.2f} ms of CPU each; delay p50 "
+                  f"{statistics.median(delays):.0f} ms, max {max(delays):.0f} ms; runner {runner_mb:.1f} MB, "
+                  f"network process {network_mb:.1f} MB", flush=True)
+        await_marks(path)
+        dues, delays = map(sorted, zip(*read_marks(path)))
+        table.add(f"of {task_count} tasks, not ok", task_count - ok_count, goal="0")
+        table.add("  agent's CPU per task, last batch beside first", costs_ms[-1], costs_ms[0], "ms")
+        due_count = (dues[-1] - dues[0]) // 1000 + 1
+        table.add(f"  of {due_count} due times, not started", due_count - len(set(dues)), goal="0")
+        table.add("  started twice", len(dues) - len(set(dues)), goal="0")
+        for percent in (50, 99, 100):
+            table.add(f"  start delay p{percent}", delays[(len(delays) - 1) * percent // 100], unit="ms")
+        node.stop()
+        table.add("  from a restart to three more starts",
+                  tables.seconds_of(lambda: (node.start(), await_marks(path))), unit="s")
