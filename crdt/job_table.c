@@ -9,7 +9,8 @@
 #define TABLE_OLD_MS (35 * 24 * HOUR_MS)
 
 enum {
-    TABLE_RECORD_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX,
+    RECORDS_PER_JOB = 4,  // the table holds this many times `job_count_max` records, besides tombstones
+    REQUESTS_PER_JOB = 3, // the part of those that clients may fill with run requests
 };
 
 static int compare_record(const struct tree_node *node, const void *key)
@@ -67,7 +68,9 @@ const struct table_run_request *table_next_request_of(const struct table *table,
 
 void table_init(struct table *table)
 {
-    *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded)};
+    *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded),
+                            .job_count_max = LIMIT_JOB_COUNT_MAX,
+                            .job_record_count_max = TABLE_JOB_RECORD_COUNT_MAX};
     tree_init(&table->records, compare_record);
     tree_init(&table->jobs, table_job_compare);
     tree_init(&table->requests, compare_request);
@@ -162,8 +165,10 @@ static void drop_from_job(struct table *table, struct table_job *job, struct tab
 
 static void update_job(struct table *table, struct table_job *job)
 {
+    table->existing_count -= job->incarnation % 2 == 1;
     if (table_job_update(job, &table->live))
         mark_job(table, job);
+    table->existing_count += job->incarnation % 2 == 1;
     struct table_record *surplus;
     while ((surplus = table_job_find_surplus(job)))
         drop_from_job(table, job, surplus);
@@ -191,7 +196,7 @@ static void add_request(struct table *table, struct table_record *record)
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
 {
     struct table_job *job = tree_find(&table->jobs, key);
-    if (job || table->jobs.count >= LIMIT_JOB_COUNT_MAX)
+    if (job || table->jobs.count >= TABLE_NAME_COUNT_MAX)
         return job;
     job = table_job_new(key);
     tree_add(&table->jobs, &job->by_name, key);
@@ -212,7 +217,7 @@ static void append_listed(struct table *table, const struct table_record *record
 static int add_to_job(struct table *table, struct table_record *record, const struct table_job_key *key)
 {
     struct table_job *job = find_or_add_job(table, key);
-    if (!job || job->record_count >= TABLE_JOB_RECORD_COUNT_MAX) {
+    if (!job || job->record_count >= table->job_record_count_max) {
         table_record_free(record);
         return TABLE_FULL;
     }
@@ -297,7 +302,8 @@ static int arrival_authorize(const struct table *table, struct arrival *arrival)
 
 static int arrival_store(struct table *table, struct arrival *arrival)
 {
-    if (table->records.count >= TABLE_RECORD_COUNT_MAX)
+    const size_t tombstone_count = table->jobs.count - table->existing_count;
+    if (table->records.count >= RECORDS_PER_JOB * table->job_count_max + tombstone_count)
         return TABLE_FULL;
     struct table_record *record = table_record_new(&arrival->id, &arrival->fields, arrival->envelope.raw);
     record->permission = (uint8_t)arrival->permission;
@@ -318,7 +324,7 @@ static int check_submission(const struct table *table, const struct arrival *arr
     if (fields->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
         return TABLE_AHEAD;
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
-        return 0;
+        return table->requests.count < REQUESTS_PER_JOB * table->job_count_max ? 0 : TABLE_TOO_MANY_REQUESTS;
     const struct table_job_key key = {fields->namespace_name, fields->name, fields->is_secret};
     const struct table_job *job = tree_find(&table->jobs, &key);
     uint64_t incarnation = job ? job->incarnation : 0,
@@ -327,6 +333,8 @@ static int check_submission(const struct table *table, const struct arrival *arr
         bool is_edit =
             incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
         bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
+        if (is_new && table->existing_count >= table->job_count_max)
+            return TABLE_TOO_MANY_JOBS;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
     if (incarnation % 2 == 0)
@@ -335,6 +343,9 @@ static int check_submission(const struct table *table, const struct arrival *arr
         return TABLE_STALE;
     if (fields->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
         return TABLE_TOO_MANY_PAUSES;
+    // The last eighth is kept free, so that the job can still be resumed, edited and deleted.
+    if (fields->kind == TABLE_RECORD_PAUSE && job->record_count >= table->job_record_count_max / 8 * 7)
+        return TABLE_PAUSED_TOO_OFTEN;
     return 0;
 }
 

@@ -26,13 +26,21 @@ struct table_run_request {
     struct arena arena;
 };
 
-enum { TABLE_PRUNE_COUNT = BOUND(512, 2) };
+enum {
+    TABLE_PRUNE_COUNT = BOUND(512, 2),
+    // Names of existing and deleted jobs. A tombstone never expires, because a node that returns after any
+    // length of time would otherwise bring the job back.
+    TABLE_NAME_COUNT_MAX = 10 * LIMIT_JOB_COUNT_MAX,
+};
 
 struct table {
     struct tree records;         // struct table_record, by record id
     struct tree jobs;            // struct table_job, by name; the secrets follow the jobs
     struct tree requests;        // struct table_run_request, by record id
     struct tree requests_by_job; // the same requests, by job name and then record id
+    size_t existing_count;       // entries of `jobs` that are not deleted
+    size_t job_count_max;        // LIMIT_JOB_COUNT_MAX, except in tests
+    size_t job_record_count_max; // TABLE_JOB_RECORD_COUNT_MAX, except in tests
     struct fingerprint live;
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
@@ -71,6 +79,9 @@ enum {
     TABLE_NO_JOB,          // the job to pause or delete does not exist
     TABLE_STALE,           // the job has changed since the client read it
     TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that no resume has ended
+    TABLE_PAUSED_TOO_OFTEN,
+    TABLE_TOO_MANY_JOBS,
+    TABLE_TOO_MANY_REQUESTS,
 };
 
 void table_init(struct table *table);

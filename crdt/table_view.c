@@ -187,6 +187,12 @@ const char *table_outcome_text(int outcome)
         [TABLE_NO_JOB] = "there is no such job",
         [TABLE_STALE] = "the job or secret was changed in the meantime",
         [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
+        [TABLE_PAUSED_TOO_OFTEN] =
+            "the job was paused too often in the last 400 days; use a blackout instead",
+        [TABLE_TOO_MANY_JOBS] =
+            "the fleet has too many jobs; remove some, or wait for one-off work to expire",
+        [TABLE_TOO_MANY_REQUESTS] =
+            "the fleet has too many run requests; each is dropped a day after it expires",
     };
     return TEXT_AT(TEXTS, outcome, "malformed record");
 }
