@@ -19,7 +19,7 @@
 
 enum {
     APPEND_LOG_ENTRY_SIZE_MAX = 96 * 1024,
-    APPEND_LOG_FILE_SIZE_MAX = 64 * 1024 * 1024,
+    APPEND_LOG_FILE_SIZE_MAX = 1024 * 1024 * 1024, // holds the largest rollback guard twice
     APPEND_LOG_NAME_SIZE = 32,
 };
 

@@ -255,10 +255,7 @@ static int compact(struct journal *journal, int64_t wall_ms)
 {
     replay_guard_expire(&journal->guard, wall_ms);
     int r = append_log_replace(&journal->log, write_compacted, journal);
-    // The largest replay guard takes half of the largest file.
-    const uint64_t growth_max_bytes =
-        MIN_OF(journal->budget.journal_growth_bytes, (uint64_t)APPEND_LOG_FILE_SIZE_MAX / 4);
-    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, growth_max_bytes);
+    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, journal->budget.journal_growth_bytes);
     journal->compact_at_bytes = MAX_OF(journal->log.size_bytes + growth_bytes, journal->budget.journal_bytes);
     return r;
 }

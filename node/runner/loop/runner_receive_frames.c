@@ -77,8 +77,8 @@ static void try_parked(struct runner *runner)
 // them.
 static void flush_records(struct runner *runner)
 {
+    rollback_expire(&runner->verified.rollback, clock_wall_ms());
     if (verified_is_unsynced(&runner->verified)) {
-        rollback_expire(&runner->verified.rollback, clock_wall_ms());
         int r = verified_sync(&runner->verified);
         if (r != 0)
             process_log(EFFECT_ERROR, "cannot write verified records to disk: %s", strerror(-r));

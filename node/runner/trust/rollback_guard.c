@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "crdt/permission_check.h"
 #include "proto/record/transient_job.h"
 
@@ -91,7 +93,7 @@ static struct rollback_entry *find(const struct rollback_guard *guard, const uin
 static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t job[16])
 {
     struct rollback_entry *entry = find(guard, job);
-    if (entry || guard->count >= LIMIT_JOB_COUNT_MAX)
+    if (entry || guard->count >= TABLE_NAME_COUNT_MAX)
         return entry;
     if (guard->count * 4 >= guard->slot_count * 3)
         rehash(guard, guard->slot_count * 2);
@@ -228,16 +230,30 @@ static const struct rollback_lift *oldest_lift(const struct rollback_entry *entr
     return oldest;
 }
 
-// Makes space in a job's list of pauses by forgetting those that were resumed longest ago. Returns false if
-// there are none. This is safe: if a forgotten pause is sent to the runner again, it stops the job only until
-// its resume record is also sent again.
-static bool free_slot(struct rollback_entry *entry)
+// Returns the id of a pause that had run out by `wall_ms`, or else of the one that was resumed longest ago,
+// or NULL.
+static const struct hash *find_ended_pause(const struct rollback_entry *entry, int64_t wall_ms)
+{
+    const struct rollback_pause *first = NULL;
+    for (size_t i = 0; i < entry->pause_count; i++)
+        if (entry->pauses[i].until_ms && entry->pauses[i].until_ms < (first ? first->until_ms : wall_ms))
+            first = &entry->pauses[i];
+    if (first)
+        return &first->by.id;
+    const struct rollback_lift *oldest = oldest_lift(entry);
+    return oldest ? &oldest->pause : NULL;
+}
+
+// Makes space for `record` in a job's list of pauses by forgetting those that had ended when it was signed.
+// Returns false if there are none. This is safe: if a forgotten pause is sent to the runner again, it stops
+// the job only until its resume record is also sent again.
+static bool free_slot(struct rollback_entry *entry, const struct pause *record)
 {
     while (entry->pause_count + entry->lift_count >= ROLLBACK_PAUSE_COUNT_MAX) {
-        const struct rollback_lift *oldest = oldest_lift(entry);
-        if (!oldest)
+        const struct hash *ended = find_ended_pause(entry, stamp_wall_ms(record->stamp));
+        if (!ended)
             return false;
-        const struct hash pause = oldest->pause;
+        const struct hash pause = *ended;
         drop(entry, (struct drop_filter){.pause = &pause});
     }
     return true;
@@ -474,7 +490,7 @@ static int add_pause(struct rollback_entry *entry, const struct pause *pause,
     for (size_t i = 0; i < entry->pause_count; i++)
         if (hash_equal(&entry->pauses[i].by.id, &by->id))
             return ROLLBACK_KNOWN;
-    if (!free_slot(entry))
+    if (!free_slot(entry, pause))
         return ROLLBACK_FULL;
     *APPEND(entry->pauses, entry->pause_count, entry->pause_capacity) =
         (struct rollback_pause){*by, pause->incarnation, pause->until_ms};
@@ -493,7 +509,7 @@ static int add_lifts(struct rollback_entry *entry, const struct pause *resume,
                             hash_equal(&entry->lifts[k].by.id, &lift.by.id);
         if (is_duplicate)
             continue;
-        if (!free_slot(entry))
+        if (!free_slot(entry, resume))
             return ROLLBACK_FULL;
         *APPEND(entry->lifts, entry->lift_count, entry->lift_capacity) = lift;
         outcome = 0;

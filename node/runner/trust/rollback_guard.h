@@ -24,7 +24,7 @@
 enum {
     ROLLBACK_KNOWN = 1,  // the record was already applied
     ROLLBACK_SUPERSEDED, // a newer record is known
-    ROLLBACK_FULL,       // no space for another job (LIMIT_JOB_COUNT_MAX), or for another pause of this job
+    ROLLBACK_FULL,       // no space for another name (TABLE_NAME_COUNT_MAX), or for another pause of this job
     // Maximum entries stored per job. Each pause counts as one, and so does each cancellation of a pause.
     ROLLBACK_PAUSE_COUNT_MAX = 512,
 };

@@ -323,6 +323,22 @@ static void transient_jobs_are_forgotten_across_restarts(void **state)
     assert_non_null(rollback_find(&world->guard, "main", "job"));
 }
 
+static void pauses_that_ran_out_make_space(void **state)
+{
+    struct world *world = *state;
+    assert_int_equal(define(world, 1, 1, 1), 0);
+    for (int64_t i = 0; i < ROLLBACK_PAUSE_COUNT_MAX + 10; i++) {
+        const struct pause pause = {.namespace_name = "main",
+                                    .name = "job",
+                                    .incarnation = 1,
+                                    .stamp = support_stamp(i * 1000),
+                                    .until_ms = SUPPORT_WALL_MS + (i ? i * 1000 + 500 : 9000000)};
+        const struct rollback_signed by = by_number(10 + (uint64_t)i);
+        assert_int_equal(rollback_pause(&world->guard, &pause, &by), 0);
+    }
+    assert_true(rollback_is_paused(find(world), SUPPORT_WALL_MS + 8000000)); // by the first pause
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -337,6 +353,7 @@ int main(void)
         TEST(transient_jobs_are_forgotten_across_restarts),
         TEST(many_names_are_kept_and_the_file_is_rewritten),
         cmocka_unit_test(definition_cache_evicts_least_recently_used),
+        TEST(pauses_that_ran_out_make_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
