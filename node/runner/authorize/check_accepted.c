@@ -17,6 +17,7 @@ void check_charge(const struct check *check, struct rate_limit *limit)
     struct rate_limit_interval started = {.job = check->job_hash,
                                           .trigger = check_bucket(check),
                                           .last = check->key,
+                                          .period_ns = check_period_ns(trigger),
                                           .started_ns = check->context->boottime_ns};
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !check->costs_period))
         return;

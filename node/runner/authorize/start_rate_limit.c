@@ -22,8 +22,19 @@ struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *li
     return NULL;
 }
 
+// Drops the entries that no longer delay a start, such as those of deleted jobs.
+static void drop_idle_intervals(struct rate_limit *limit, uint64_t now_ns)
+{
+    for (size_t i = limit->interval_count; i-- > 0;) {
+        struct rate_limit_interval *item = &limit->intervals[i];
+        if ((now_ns - item->started_ns) / RATE_LIMIT_SAVED_MAX > item->period_ns)
+            *item = limit->intervals[--limit->interval_count];
+    }
+}
+
 void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started)
 {
+    drop_idle_intervals(limit, started->started_ns);
     struct rate_limit_interval *item = rate_limit_find_interval(limit, &started->job, started->trigger);
     if (!item)
         item = APPEND(limit->intervals, limit->interval_count, limit->interval_capacity);

@@ -32,6 +32,7 @@ struct rate_limit_interval { // the last start of an interval trigger
     // Earliest time since boot at which the trigger may start again while the clock is wrong; 0 if it has
     // never started with a wrong clock
     uint64_t paid_ns;
+    uint64_t period_ns;
 };
 
 struct rate_limit_after { // one start of a dependency (`after`) trigger
@@ -42,7 +43,7 @@ struct rate_limit_after { // one start of a dependency (`after`) trigger
 };
 
 struct rate_limit {
-    // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
+    // Owned, unordered. An entry is dropped RATE_LIMIT_SAVED_MAX periods after its last start.
     struct rate_limit_interval *intervals;
     size_t interval_count, interval_capacity;
     struct rate_limit_after *afters; // owned, oldest first

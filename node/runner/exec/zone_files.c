@@ -10,6 +10,7 @@
 #include "node/calendar/zone_link.h"
 #include "node/os/file.h"
 #include "node/os/zone_source.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 
 void zone_files_init(struct zone_files *files)
@@ -18,13 +19,17 @@ void zone_files_init(struct zone_files *files)
         .folder = zone_source_folder(), .local = ZONE_SOURCE_LOCAL_FILE, .local_rule = ZONE_SOURCE_RULE_FILE};
 }
 
+static void free_item(struct zone_file *item)
+{
+    buffer_deinit(&item->bytes);
+    zone_free(item->zone);
+    free(item);
+}
+
 void zone_files_deinit(struct zone_files *files)
 {
-    for (size_t i = 0; i < files->count; i++) {
-        buffer_deinit(&files->items[i]->bytes);
-        zone_free(files->items[i]->zone);
-        free(files->items[i]);
-    }
+    for (size_t i = 0; i < files->count; i++)
+        free_item(files->items[i]);
     free(files->items);
     *files = (struct zone_files){0};
 }
@@ -83,14 +88,27 @@ static bool refresh(const struct zone_files *files, struct zone_file *item)
     return changed;
 }
 
+// Evicts the oldest rule or unknown name. Installed zones stay if possible, so that their updates are
+// noticed.
+static void evict(struct zone_files *files)
+{
+    size_t at = 0;
+    while (at + 1 < files->count && files->items[at]->bytes.size &&
+           !definition_zone_rule(files->items[at]->name))
+        at++;
+    free_item(files->items[at]);
+    SORTED_REMOVE(files->items, files->count, at);
+}
+
 struct zone_file *zone_files_get(struct zone_files *files, const char *name)
 {
     for (size_t i = 0; i < files->count; i++)
         if (strcmp(files->items[i]->name, name) == 0)
             return files->items[i];
-    if (!(zone_source_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_SIZE ||
-        files->count >= ZONE_FILES_COUNT_MAX)
+    if (!(zone_source_is_name(name) || definition_zone_rule(name)) || strlen(name) >= FRAME_NAME_SIZE)
         return NULL;
+    if (files->count == ZONE_FILES_COUNT_MAX)
+        evict(files);
     GROW(files->items, files->count + 1, files->capacity);
     struct zone_file *item = base_alloc(1, sizeof *item);
     strcpy(item->name, name);

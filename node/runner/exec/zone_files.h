@@ -37,11 +37,11 @@ void zone_files_init(struct zone_files *files);
 void zone_files_deinit(struct zone_files *files); // safe on a zeroed struct
 
 // Returns the cache entry of a time zone, and loads its file on first use. If the file is missing, the
-// entry's `bytes` is empty. Returns NULL if the name is invalid or the cache is full. The entry is valid
-// until zone_files_deinit.
+// entry's `bytes` is empty. Returns NULL if the name is invalid. The entry is valid until another name is
+// looked up.
 struct zone_file *zone_files_get(struct zone_files *files, const char *name);
 // Returns the parsed zone, or NULL if it is unknown or unreadable. "UTC" needs no file. Valid until
-// zone_files_check.
+// zone_files_check, or until another name is looked up.
 const struct zone *zone_files_zone(struct zone_files *files, const char *name);
 
 // Rereads all files, at most once a minute. Returns true if any entry has `has_changed` set.

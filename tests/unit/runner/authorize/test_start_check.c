@@ -221,6 +221,61 @@ static void open_fails_without_matching_pin_and_genesis(void **state)
     assert_false(verified_open(&world->verified, world->directory, &reason));
 }
 
+// Makes `world->start` the start of a run request that became valid at `at_ms`.
+static void feed_request(struct world *world, int64_t at_ms)
+{
+    const struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
+    const struct run_request request = {.action = RUN_REQUEST_RUN,
+                                        .namespace_name = "main",
+                                        .name = "job",
+                                        .incarnation = 1,
+                                        .not_before_ms = at_ms,
+                                        .not_after_ms = NOW_MS,
+                                        .stamp = SUPPORT_STAMP,
+                                        .authority_number = 1};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
+    struct verified_answer answer;
+    world->start.cause_record = support_sign_run_request(&alice, &request, &envelope).hash;
+    world->start.trigger = FRAME_TRIGGER_MANUAL;
+    world->start.cause = FRAME_MANUAL;
+    world->start.due_ms = 0;
+    assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
+    assert_true(answer.ok);
+}
+
+static void evicted_requests_stay_denied_and_spare_the_schedule(void **state)
+{
+    struct world *world = *state;
+    const struct frame_start scheduled = world->start;
+    world->seen.count_max = 4;
+    for (int round = 0; round < 2; round++)
+        for (int i = 0; i < 40; i++) {
+            struct check check;
+            feed_request(world, NOW_MS - 40 + i);
+            assert_int_equal(check_start(&check, &world->check, &world->start), round ? CHECK_DENIED : 0);
+            if (round)
+                assert_int_equal(check.rule, 5);
+            else
+                replay_guard_add(&world->seen, &check.key, 1, NOW_MS);
+            check_deinit(&check);
+        }
+    assert_in_range(world->seen.count, 1, 8);
+    world->start = scheduled;
+    assert_allowed(world);
+}
+
+static void intervals_of_deleted_jobs_are_dropped(void **state)
+{
+    CLEANUP(rate_limit_deinit) struct rate_limit limit = {0};
+    (void)state;
+    for (uint16_t i = 0; i < 1000; i++)
+        rate_limit_record_interval(&limit, &(struct rate_limit_interval){.trigger = i,
+                                                                         .started_ns = i * UINT64_C(1000),
+                                                                         .period_ns = i ? 1000 : 1000000});
+    assert_in_range(limit.interval_count, 1, RATE_LIMIT_SAVED_MAX + 2);
+    assert_non_null(rate_limit_find_interval(&limit, &(struct hash){{0}}, 0));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -231,6 +286,8 @@ int main(void)
         TEST(non_root_agent_cannot_switch_user),
         TEST(verified_records_survive_a_restart),
         TEST(open_fails_without_matching_pin_and_genesis),
+        TEST(evicted_requests_stay_denied_and_spare_the_schedule),
+        TEST(intervals_of_deleted_jobs_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

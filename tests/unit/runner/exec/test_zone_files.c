@@ -190,6 +190,20 @@ static void tz_rule_works_as_named_or_local_zone(void **state)
     assert_int_equal(offset_s(fixture, "local"), 5 * 3600 + 1800);
 }
 
+static void unknown_names_do_not_fill_the_cache(void **state)
+{
+    struct fixture *fixture = *state;
+    zone_files_get(&fixture->files, "Etc/UTC")->is_wanted = true;
+    for (int i = 0; i < ZONE_FILES_COUNT_MAX; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "Nowhere/Town%d", i);
+        assert_null(zone_files_zone(&fixture->files, name));
+    }
+    assert_int_equal(offset_s(fixture, "TZ=JST-9"), 9 * 3600);
+    assert_int_equal(fixture->files.count, ZONE_FILES_COUNT_MAX);
+    assert_true(zone_files_get(&fixture->files, "Etc/UTC")->is_wanted);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -203,6 +217,7 @@ int main(void)
         TEST(a_zone_is_found_under_its_other_names),
         TEST(utc_aliases_work_without_zone_files),
         TEST(tz_rule_works_as_named_or_local_zone),
+        TEST(unknown_names_do_not_fill_the_cache),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
