@@ -29,6 +29,7 @@ struct directory_node {
     const char *version; // software version
     bool is_revoked;     // the node's key was revoked or the node was expelled, so peers refuse it
     bool is_expelled;
+    bool has_admitted;   // the node has signed a valid admission
     bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
     int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
     bool has_lost_name;  // another node has the same name, so this one runs no jobs pinned to that name
@@ -70,8 +71,8 @@ int64_t directory_node_matched_until_ms(const struct directory_node *node,
                                         bool (*matches)(const void *context, const char *name,
                                                         const struct labels *labels, bool is_worker),
                                         const void *context);
-// Recomputes all fields except `id` and `key` from the signed records about the node. At least one of those
-// records must make it a member (an admission or an operator-signed node record).
+// Recomputes all fields except `id`, `key` and `has_admitted` from the signed records about the node. At
+// least one of those records must make it a member (an admission or an operator-signed node record).
 void directory_node_update(struct directory_node *node, const struct authority_log *log);
 int directory_node_compare(const struct tree_node *node, const void *id);
 

@@ -213,7 +213,7 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_TOO_LATE] = "the invite had expired",
         [DIRECTORY_NAME_REFUSED] = "the invite does not allow this name",
         [DIRECTORY_WRONG_NODE] = "the record of the node's keys refers to another node's admission",
-        [DIRECTORY_FULL] = "the directory of nodes is full",
+        [DIRECTORY_FULL] = "the directory of nodes is full; `katydid expel` nodes that are no longer used",
     };
     return TEXT_AT(texts, outcome, "refused");
 }

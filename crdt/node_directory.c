@@ -8,7 +8,7 @@
 #include <string.h>
 
 enum {
-    DIRECTORY_RECORD_COUNT_MAX = 8 * LIMIT_MEMBER_COUNT_MAX,
+    RECORDS_PER_NODE = 8,
 };
 
 void directory_init(struct directory *directory)
@@ -226,10 +226,15 @@ static void apply(struct directory *directory, const struct authority_log *log,
     struct directory_node *node = node_of(directory, record);
     if (record->kind == ENVELOPE_KEYS)
         replace_keys(directory, node);
-    if (record->kind == ENVELOPE_ADMISSION)
+    if (record->kind == ENVELOPE_ADMISSION) {
+        struct directory_node *inviter = tree_find(&directory->nodes, &record->signer);
+        inviter->has_admitted = true;
         record->invite = tree_find(&directory->records, &record->body.admission.invite);
+    }
     directory_node_add(node, record);
+    directory->expelled_count -= node->is_expelled;
     directory_node_update(node, log);
+    directory->expelled_count += node->is_expelled;
 }
 
 static void deactivate(struct directory *directory, struct directory_record *record)
@@ -280,6 +285,7 @@ void directory_recheck(struct directory *directory, const struct authority_log *
     while (directory->records.count)
         deactivate(directory, tree_pop_any(&directory->records));
     directory->final_revocations = NULL;
+    directory->expelled_count = 0;
     directory->live = (struct fingerprint){0};
     directory->generation++;
     revive(directory, log);
@@ -334,14 +340,16 @@ static bool has_proof(const struct directory *directory, const struct directory_
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
-    if ((record->kind == ENVELOPE_NODE && !is_new_node) || is_final_revocation(record))
+    if ((record->kind == ENVELOPE_NODE && !is_new_node) || record->is_expelling ||
+        is_final_revocation(record))
         return false; // a full directory must not block an expulsion or a revocation
-    return directory->records.count + directory->inactive.count >= DIRECTORY_RECORD_COUNT_MAX ||
-           (is_new_node && directory->nodes.count >= LIMIT_MEMBER_COUNT_MAX);
+    const size_t node_count_max = LIMIT_MEMBER_COUNT_MAX + directory->expelled_count;
+    return directory->records.count + directory->inactive.count >= RECORDS_PER_NODE * node_count_max ||
+           (is_new_node && directory->nodes.count >= node_count_max);
 }
 
 // Returns true if `record`, which was just applied, may have made valid admissions invalid. A final
-// revocation rarely does, and a recheck for each one would slow down the start of a node.
+// revocation or an expulsion rarely does, and a recheck for each one would slow down the start of a node.
 static bool voids_admissions(const struct directory *directory, const struct directory_record *record)
 {
     for (const struct directory_node *node = NULL;
@@ -350,7 +358,7 @@ static bool voids_admissions(const struct directory *directory, const struct dir
             if (directory_record_has_token(record, &own->invite->body.invite) &&
                 is_token_closed(directory, own->invite, &own->id))
                 return true;
-    return record->is_expelling;
+    return record->is_expelling && directory_find(directory, &record->subject)->has_admitted;
 }
 
 static int add(struct directory *directory, const struct authority_log *log, struct bytes input,
@@ -366,7 +374,9 @@ static int add(struct directory *directory, const struct authority_log *log, str
     struct directory_record *record = directory_record_new(&id, &envelope);
     if (!record)
         return DIRECTORY_MALFORMED;
-    outcome = is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
+    // The disk returns expulsions last, so a limit would drop the nodes for which they made space.
+    outcome =
+        !is_trusted && is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
     if (!outcome && !is_trusted && record->kind == ENVELOPE_ADMISSION && !has_proof(directory, record))
         outcome = DIRECTORY_FORGED;
     if (outcome) {

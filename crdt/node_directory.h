@@ -37,6 +37,7 @@ struct directory {
     struct tree records;                        // valid records (struct directory_record), by record id
     struct tree inactive;                       // records that are invalid now but may become valid again
     struct directory_record *final_revocations; // list of the valid invites that have `is_final`
+    size_t expelled_count;                      // expelled nodes, which do not count towards the limit
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;

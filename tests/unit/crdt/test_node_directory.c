@@ -390,14 +390,16 @@ static void full_directory_still_accepts_a_node_record(void **state)
     struct support_envelope envelope = support_sign_invite(&alice, &invite);
     uint8_t *key =
         memmem(envelope.bytes.data, envelope.bytes.size, &invite.token_key, sizeof invite.token_key);
-    int outcome = 0;
-    for (uint32_t i = 0; !outcome; i++) { // restoring skips the signature, so one signed invite is enough
+    // Restoring skips the signature, so one signed invite is enough.
+    for (uint32_t i = 0; directory.records.count <= 8 * LIMIT_MEMBER_COUNT_MAX; i++) {
         memcpy(key, &i, sizeof i);
-        outcome = directory_restore(&directory, &trust.log, buffer_view(&envelope.bytes));
+        assert_int_equal(directory_restore(&directory, &trust.log, buffer_view(&envelope.bytes)), 0);
     }
-    assert_int_equal(outcome, DIRECTORY_FULL);
+    assert_int_equal(submit(support_sign_invite(&alice, &invite)), DIRECTORY_FULL);
     assert_int_equal(submit(support_sign_node(&alice, FIRST, &berlin, 2, 2)), 0);
     assert_int_equal(submit(support_sign_node(&alice, SECOND, &berlin, 1, 2)), DIRECTORY_FULL);
+    assert_int_equal(submit(support_sign_expulsion(&alice, FIRST, 2)), 0); // makes space
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &berlin, 1, 2)), 0);
     support_envelope_deinit(&envelope);
 }
 
