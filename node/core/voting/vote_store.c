@@ -42,7 +42,7 @@ static int by_cursor(const void *element, const void *key)
     return order ? order : by_id(&item->id, &cursor->id);
 }
 
-struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id)
+static struct vote_store_job *get(struct vote_store *store, const struct hash *id)
 {
     size_t at;
     if (!sorted_find(SORTED(store->jobs, store->job_count, by_id), id, &at))
@@ -82,9 +82,9 @@ void vote_store_load(struct vote_store *store, const char *key, struct bytes val
     if (!wire_is_done(&wire)) // safe, because every start is treated as a restore
         outbox_notice(&store->self->outbox, EFFECT_WARNING, "ignoring the damaged database entry %s", key);
     else if (is_mark)
-        vote_store_get(store, &job)->mark_ms = row.value.date_ms;
+        get(store, &job)->mark_ms = row.value.date_ms;
     else
-        (void)insert(store, vote_store_get(store, &job), &row);
+        (void)insert(store, get(store, &job), &row);
 }
 
 // Writes the entry of a vote, or of the job's mark if `item` is NULL. Keys sort by date, so that loading only
@@ -113,6 +113,45 @@ static void raise_mark(struct vote_store *store, struct vote_store_job *job, int
     buffer_add(&value, job->id.b, sizeof job->id.b);
     buffer_add_u64(&value, (uint64_t)mark_ms);
     write_entry(store, job, NULL, buffer_view(&value));
+}
+
+// Returns the id under which the shared mark is stored and copied. It sorts last, so that a copy covers the
+// jobs that were retired while it was in progress.
+static struct hash shared_id(void)
+{
+    struct hash id;
+    memset(id.b, UINT8_MAX, sizeof id.b);
+    return id;
+}
+
+// Merges the marks of a few jobs that have long had no votes into the shared mark.
+static void retire_jobs(struct vote_store *store)
+{
+    const int64_t before_ms = clock_aging_ms(store->self) - VOTE_STORE_MARK_KEEP_MS;
+    const struct hash shared = shared_id();
+    (void)get(store, &shared);
+    for (size_t i = store->job_count - 1, count = 0; i-- > 0 && count < EXPIRE_COUNT_MAX;) {
+        struct vote_store_job *job = &store->jobs[i];
+        if (job->count || job->mark_ms >= before_ms)
+            continue;
+        raise_mark(store, &store->jobs[store->job_count - 1], job->mark_ms);
+        write_entry(store, job, NULL, (struct bytes){0});
+        free(job->items);
+        SORTED_REMOVE(store->jobs, store->job_count, i);
+        count++;
+    }
+}
+
+struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id)
+{
+    if (store->job_count > VOTE_STORE_MARK_COUNT_KEPT)
+        retire_jobs(store);
+    struct vote_store_job *job = get(store, id);
+    const struct vote_store_job *last = &store->jobs[store->job_count - 1];
+    const struct hash shared = shared_id();
+    if (hash_equal(&last->id, &shared))
+        job->mark_ms = MAX_OF(job->mark_ms, last->mark_ms);
+    return job;
 }
 
 static void forget_oldest(struct vote_store *store, struct vote_store_job *job)

@@ -1,7 +1,8 @@
 // vote_store.h - a voter's votes and low-water marks, in memory and in the database's meta table.
 //
 // Votes are forgotten by age and count, oldest date first. The job's low-water mark rises to that date before
-// the vote is deleted, and is kept for ever. Writes are only queued here; the caller waits for them.
+// the vote is deleted. If there are many jobs, old marks are merged into a shared one, which applies to all
+// jobs. Writes are only queued here; the caller waits for them.
 #ifndef NODE_CORE_VOTING_VOTE_STORE_H
 #define NODE_CORE_VOTING_VOTE_STORE_H
 
@@ -9,12 +10,14 @@
 
 struct self;
 
-#define VOTE_STORE_META_PREFIX "vote/"
-#define VOTE_STORE_KEEP_MS     (35LL * 24 * 3600 * 1000) // longer than any event lives
+#define VOTE_STORE_META_PREFIX  "vote/"
+#define VOTE_STORE_KEEP_MS      (35LL * 24 * 3600 * 1000) // longer than any event lives
+#define VOTE_STORE_MARK_KEEP_MS (2 * VOTE_STORE_KEEP_MS)  // a younger mark is not merged
 
 enum {
-    VOTE_STORE_JOB_COUNT_MAX = 4096, // votes per job
-    VOTE_STORE_COUNT_MAX = 32768,    // votes in all; the job with the most forgets first
+    VOTE_STORE_MARK_COUNT_KEPT = 4096, // no marks are merged up to this number of jobs
+    VOTE_STORE_JOB_COUNT_MAX = 4096,   // votes per job
+    VOTE_STORE_COUNT_MAX = 32768,      // votes in all; the job with the most forgets first
 };
 
 struct vote_store_item {
