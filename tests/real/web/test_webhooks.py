@@ -172,7 +172,7 @@ class Webhooks(fleet_case.FleetCase):
         self.hook("add", status=1)
         text = self.node.run("export").stdout
         self.node.run("key", "revoke", "thief")
-        self.assertEqual(post(url), (409, "job_denied"))
+        fleet.wait_until(lambda: post(url) == (0, None), 30, "the port of the revoked key closes")
         self.assertIn("loses its webhook", self.node.run("apply", "-", stdin=text).stderr)
         self.assertEqual(self.node.ask("hook", "list")["items"], [])
 

@@ -208,6 +208,7 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
     const bool is_allowed =
         scope && labels_cover(&node->labels, &scope->labels) &&
         directory_node_delivers(node, job->name, definition, definition_webhook_trigger(definition));
+    const bool is_authorized = table_job_is_runnable(job->row) && !job->spec.is_signer_expired;
     struct webhook *before = find(&sources->webhooks, job->name);
     struct webhook *webhook = APPEND(list->items, list->count, list->capacity);
     *webhook = (struct webhook){.version = definition->version};
@@ -218,12 +219,14 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
     struct webhook_endpoint *endpoint = &webhook->endpoint;
     *endpoint = (struct webhook_endpoint){.definition = job->spec.definition_id,
                                           .token = settings->token,
-                                          .port = is_allowed ? (uint16_t)settings->port : 0,
+                                          .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
                                           .is_loopback = settings->is_loopback,
                                           .drops_body = settings->drops_body};
     snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
-    if (!is_allowed)
+    if (!is_authorized)
+        webhook->state = (struct reason){0}; // `status` reports the job itself as denied
+    else if (!is_allowed)
         set_state(sources, webhook, reason_make(REASON_WEBHOOK_GATEWAY_DENIED, node->name, job->name));
 }
 
