@@ -10,6 +10,20 @@
 #include "node/core/state/self.h"
 #include "proto/record/transient_job.h"
 
+static void forget(struct ledger *ledger, const char *name)
+{
+    outbox_write(
+        &ledger->self->outbox,
+        &(struct effect_write){.kind = EFFECT_WRITE_FORGET, .class = EFFECT_WRITE_MUST, .job = name});
+    settled_jobs_remove(&ledger->anti_entropy.settled, name);
+}
+
+static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
+{
+    return row->incarnation % 2 == 0 && table_job_deleted_ms(row, row->incarnation - 1) <
+                                            clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
+}
+
 static void trim(struct ledger *ledger, const char *name)
 {
     const struct jobs_retention history = jobs_retention(ledger->jobs, name);
@@ -39,10 +53,7 @@ bool retention_forget_expired(struct ledger *ledger, const char *name)
 {
     if (!transient_has_expired(name, clock_aging_ms(ledger->self)))
         return false;
-    outbox_write(
-        &ledger->self->outbox,
-        &(struct effect_write){.kind = EFFECT_WRITE_FORGET, .class = EFFECT_WRITE_MUST, .job = name});
-    settled_jobs_remove(&ledger->anti_entropy.settled, name);
+    forget(ledger, name);
     return true;
 }
 
@@ -53,5 +64,8 @@ void retention_tick(struct ledger *ledger)
         MIN_OF(ledger->self->table.jobs.count / RETENTION_ROUND_MINUTES + 1, (size_t)RETENTION_COUNT_MAX);
     const struct table_job *row = *name ? jobs_row(ledger->jobs, name) : NULL;
     for (row = row ? row : advance(ledger, NULL); row && count--; row = advance(ledger, row))
-        trim(ledger, name);
+        if (is_long_deleted(ledger, row))
+            forget(ledger, name);
+        else
+            trim(ledger, name);
 }

@@ -15,6 +15,10 @@ enum {
     RETENTION_COUNT_MAX = BOUND(256, 2), // maximum number of jobs pruned per minute
 };
 
+// A deleted job's cursors and low-water mark are dropped after this long. Its history and its definition,
+// which a revocation could have brought back, have expired by then.
+#define RETENTION_DELETED_MS (70LL * 24 * 3600 * 1000)
+
 struct retention {
     char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
 };

@@ -379,7 +379,14 @@ static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
         "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
         "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
     const int64_t age = (int64_t)PRUNE_EVENT_LOG_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
-    int outcome = database_run(database, cursors, NULL);
+    // The cursors of a replaced schedule, once they lie 35 days before the end of the job's deleted history
+    static const char replaced[] =
+        "DELETE FROM cursor AS c WHERE decided < (SELECT last FROM pruned WHERE job = c.job) - 35 * 86400000 "
+        "AND EXISTS (SELECT 1 FROM cursor WHERE job = c.job AND (incarnation, version) > (c.incarnation, "
+        "c.version))";
+    int outcome = database_run(database, replaced, NULL);
+    if (!outcome)
+        outcome = database_run(database, cursors, NULL);
     if (!outcome)
         outcome = database_run(database, "DELETE FROM pruned" OF_FORGOTTEN_JOBS, NULL);
     if (!outcome)

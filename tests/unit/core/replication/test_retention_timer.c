@@ -49,6 +49,8 @@ static void history_of_deleted_job_is_removed_after_thirty_days(void **state)
     assert_non_null(effect);
     assert_string_equal(effect->is.write.job, "main/backup");
     assert_int_equal(effect->is.write.before_ms, SUPPORT_WALL_MS + DAY_MS);
+    assert_int_equal(trim_after(38 * DAY_MS)->is.write.kind, EFFECT_WRITE_RETAIN);
+    assert_int_equal(trim_after(2 * DAY_MS)->is.write.kind, EFFECT_WRITE_FORGET); // with its cursors
 }
 
 static void limit_of_the_agent_shortens_but_never_extends_retention(void **state)

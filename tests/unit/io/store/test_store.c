@@ -639,6 +639,31 @@ static void a_write_and_its_sequels_are_one_transaction(void **state)
     assert_int_equal(fixture->settled, 4);
 }
 
+static void cursors_of_replaced_schedules_go_with_the_history(void **state)
+{
+    (void)state;
+    const int64_t old_ms = SUPPORT_WALL_MS - 36 * 86400000LL;
+    struct ledger_cursor cursors[] = {support_cursor("a", old_ms, 1), support_cursor("a", SUPPORT_WALL_MS, 1),
+                                      support_cursor("a", old_ms, 1)};
+    struct buffer body = {0};
+    struct support_rows rows;
+    cursors[1].schedule_version = 2;
+    cursors[2].schedule_version = 3;
+    ledger_cursors_encode(cursors, COUNT_OF(cursors), &body);
+    support_store_sign(fixture, 1, ENVELOPE_CURSOR, &body);
+    fill_history();
+    retain(SUPPORT_WALL_MS + 1000 * MINUTE_MS, 0);
+    expect_rows(&(struct effect_query){.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100},
+                0);
+    support_store_reload(fixture, &rows); // the first write after a start causes a sweep
+    support_rows_deinit(&rows);
+    support_store_cursor(fixture, 2, SUPPORT_WALL_MS, 1);
+    support_store_settle(fixture);
+    support_store_reload(fixture, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CURSOR), 3); // all but the first
+    support_rows_deinit(&rows);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -668,6 +693,7 @@ int main(void)
         TEST(close_commits_pending_writes),
         TEST(duplicate_record_is_stored_once),
         TEST(a_write_and_its_sequels_are_one_transaction),
+        TEST(cursors_of_replaced_schedules_go_with_the_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
