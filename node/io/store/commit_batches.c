@@ -163,7 +163,7 @@ static int sweep_if_due(struct commit *commit)
     const bool is_full = commit->state == EVENT_STORAGE_FULL;
     const uint64_t last_bytes =
         commit->space.size_max_bytes ? commit->space.size_max_bytes : commit->budget.database_bytes;
-    if (commit->unswept_bytes < last_bytes / COMMIT_SWEEP_PART &&
+    if (!commit->sweep.is_unfinished && commit->unswept_bytes < last_bytes / COMMIT_SWEEP_PART &&
         (is_full || commit->unswept < COMMIT_SWEEP_COUNT))
         return 0;
     const uint64_t size_max_bytes = is_full ? last_bytes : size_limit_bytes(commit);
@@ -172,7 +172,7 @@ static int sweep_if_due(struct commit *commit)
     commit->unswept_bytes = 0;
     int outcome = transaction_begin(&commit->transaction);
     if (!outcome)
-        outcome = prune_sweep(commit->database, size_max_bytes, &dropped);
+        outcome = prune_sweep(commit->database, &commit->sweep, size_max_bytes, &dropped);
     if (!outcome && dropped)
         outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
                                SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
@@ -328,7 +328,7 @@ void commit_sweep(struct commit *commit)
 
 bool commit_has_tasks(const struct commit *commit)
 {
-    return commit->task_count > 0 && commit->state == EVENT_STORAGE_OK;
+    return (commit->task_count > 0 || commit->sweep.is_unfinished) && commit->state == EVENT_STORAGE_OK;
 }
 
 // Performs one step of deleting old history. It also runs on a full disk, once per second, because it frees

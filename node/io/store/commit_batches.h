@@ -32,6 +32,7 @@ struct commit {
     struct request_list waiting;
     struct prune_task *tasks; // owned; pending history pruning, done incrementally
     size_t task_count, task_capacity;
+    struct prune_progress sweep;
     uint32_t unswept;               // number of writes since the last prune_sweep
     uint64_t unswept_bytes;         // total size of the writes since the last prune_sweep
     struct event_store_space space; // as last reported to the core

@@ -8,6 +8,7 @@
 #include "node/io/store/series.h"
 
 enum {
+    SLICE_COUNT = 256,             // deletions after which a sweep lets other writes through
     BATCH_COUNT = 128,             // most due times deleted per batch
     BATCH_SHARE_BYTES = 16 * 1024, // a small database loses one due time per batch for this much of its size
     EVENT_LOG_SHARE_BYTES = 2048,  // the event log has at most one entry for this much of the size limit
@@ -309,6 +310,31 @@ static int drop_oldest_items(struct database *database, int64_t count_max, size_
     return outcome;
 }
 
+#define IS_ONE_OFF       "job GLOB '*.tmp[0-9]*'"
+#define IS_NUMBERED_TASK "substr(target, 1, 8) = zeroblob(8)"
+
+// Deletes the tasks of the oldest finished chunk of a batch. The record of its whole run stays.
+static int drop_oldest_tasks(struct database *database, size_t *ret_count)
+{
+    static const char oldest[] =
+        "SELECT job, cause, (SELECT COUNT(*) FROM item WHERE job = i.job AND cause = i.cause "
+        "AND " IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND kind <> 64 AND " IS_ONE_OFF
+        " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
+    static const char tasks[] =
+        "SELECT ledger, position, run FROM item WHERE job = ?1 AND cause = ?2 AND " IS_NUMBERED_TASK;
+    char job[NAME_JOB_SIZE] = "";
+    struct hash cause = {{0}};
+    int outcome;
+    sqlite3_stmt *statement = database_prepare(database, oldest, NULL);
+    while (database_next(database, statement, &outcome)) {
+        snprintf(job, sizeof job, "%s", (const char *)sqlite3_column_text(statement, 0));
+        if (database_column_id(statement, 1, cause.b, sizeof cause.b))
+            *ret_count = (size_t)sqlite3_column_int64(statement, 2);
+    }
+    return outcome ? outcome
+                   : drop_items(database, tasks, SQL_VALUES(SQL_TEXT(job), SQL_HASH(cause)), HISTORY_BY_SIZE);
+}
+
 static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *ret_free)
 {
     int64_t pages = 0, free_pages = 0;
@@ -320,34 +346,52 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
     return outcome;
 }
 
-// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4. This function runs
-// again before another 1/8 has been written (COMMIT_SWEEP_PART), so the file stays within the limit.
-static int enforce_size_limit(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+// Deletes one batch of whatever fills the database. Leaves `*count` at 0 if nothing can be deleted.
+static int drop_largest(struct database *database, const struct prune_progress *progress, uint64_t used,
+                        size_t *count)
 {
     static const char output[] =
         "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
+    const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
+    int64_t output_bytes = 0;
+    int outcome = database_number(database, output, NULL, &output_bytes);
+    // Output goes first only if it is what fills the database.
+    const bool is_history = (uint64_t)output_bytes < used / 3;
+    if (!outcome && is_history && progress->has_many_tasks)
+        outcome = drop_oldest_tasks(database, count);
+    if (!outcome && !*count && is_history)
+        outcome = shorten_longest(database, 2 * batch_count, count);
+    if (!outcome && !*count && (uint64_t)output_bytes < used / 8)
+        outcome = drop_oldest_items(database, batch_count, count);
+    if (!outcome && !*count)
+        outcome = drop_oldest_output(database, (batch_count + 7) / 8, count);
+    if (!outcome && !*count)
+        outcome = drop_oldest_items(database, batch_count, count);
+    return outcome;
+}
+
+// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4; below 15/16, one
+// slice per call. This function runs again before another 1/8 has been written (COMMIT_SWEEP_PART), so the
+// file stays within the limit.
+static int enforce_size_limit(struct database *database, struct prune_progress *progress,
+                              uint64_t size_max_bytes, uint64_t *dropped)
+{
+    static const char many_tasks[] = "SELECT 4 * SUM(" IS_ONE_OFF ") > COUNT(*) FROM item";
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
-    if (outcome || used <= size_max_bytes / 8 * 7)
-        return outcome;
-    const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
-    while (!outcome && used > size_max_bytes / 4 * 3) {
+    if (!outcome && !progress->is_unfinished && used > size_max_bytes / 8 * 7) {
+        int64_t has_many_tasks = 0;
+        outcome = database_number(database, many_tasks, NULL, &has_many_tasks);
+        *progress = (struct prune_progress){.is_unfinished = true, .has_many_tasks = has_many_tasks};
+    }
+    const uint64_t slice_end = *dropped + SLICE_COUNT;
+    while (!outcome && progress->is_unfinished && (*dropped < slice_end || used > size_max_bytes / 16 * 15)) {
         size_t count = 0;
-        int64_t output_bytes = 0;
-        outcome = database_number(database, output, NULL, &output_bytes);
-        // Output goes first only if it is what fills the database.
-        if (!outcome && (uint64_t)output_bytes < used / 3)
-            outcome = shorten_longest(database, 2 * batch_count, &count);
-        if (!outcome && !count && (uint64_t)output_bytes < used / 8)
-            outcome = drop_oldest_items(database, batch_count, &count);
-        if (!outcome && !count)
-            outcome = drop_oldest_output(database, (batch_count + 7) / 8, &count);
-        if (!outcome && !count)
-            outcome = drop_oldest_items(database, batch_count, &count);
-        if (outcome || !count)
-            break;
+        outcome = drop_largest(database, progress, used, &count);
+        if (!outcome)
+            outcome = used_bytes(database, &used, &unused);
         *dropped += count;
-        outcome = used_bytes(database, &used, &unused);
+        progress->is_unfinished = !outcome && count && used > size_max_bytes / 4 * 3;
     }
     return outcome;
 }
@@ -398,10 +442,11 @@ static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
     return database_run(database, event_log, SQL_VALUES(SQL_NUMBER(count_max), SQL_NUMBER(age)));
 }
 
-int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+int prune_sweep(struct database *database, struct prune_progress *progress, uint64_t size_max_bytes,
+                uint64_t *dropped)
 {
-    int outcome = drop_obsolete(database, size_max_bytes);
+    int outcome = progress->is_unfinished ? 0 : drop_obsolete(database, size_max_bytes);
     if (!outcome)
-        outcome = enforce_size_limit(database, size_max_bytes, dropped);
+        outcome = enforce_size_limit(database, progress, size_max_bytes, dropped);
     return outcome ? outcome : shrink(database);
 }

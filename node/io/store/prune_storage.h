@@ -33,9 +33,16 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
 int prune_step(struct database *database, struct prune_task *task) WARN_UNUSED;
 bool prune_is_done(const struct prune_task *task);
 
+// The state of prune_sweep() between calls; initially zero.
+struct prune_progress {
+    bool is_unfinished;  // more must be deleted, so call again after the waiting writes
+    bool has_many_tasks; // one-off work has over a quarter of the items, so finished batches go first
+};
+
 // Deletes superseded cursor records and old event-log entries. If the database is
 // near `size_max_bytes`, also deletes the oldest output of the jobs with the most output and the oldest due
 // times of the jobs with the longest history, and adds their number to `*dropped`.
-int prune_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
+int prune_sweep(struct database *database, struct prune_progress *progress, uint64_t size_max_bytes,
+                uint64_t *dropped) WARN_UNUSED;
 
 #endif

@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -58,9 +59,53 @@ static void tasks_of_a_run_count_as_one_due_time(void **state)
     assert_int_equal(count_newest(2), 6);
 }
 
+enum { CHUNK_TASK_COUNT = 100 };
+
+static void put_chunk(uint8_t number, bool is_finished)
+{
+    char name[32];
+    snprintf(name, sizeof name, "b.%08x.tmp999999", number);
+    struct ledger_occurrence request = support_due(name, 0);
+    request.cause = (struct hash){.b = {number}};
+    for (uint16_t task = is_finished ? 0 : 1; task <= CHUNK_TASK_COUNT; task++) {
+        request.target = spread_target((struct spread_task){task, task ? CHUNK_TASK_COUNT : 0});
+        struct ledger_result result = support_result(&request, LEDGER_OK);
+        result.started_ms = result.ended_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS;
+        support_store_result(fixture, &result);
+    }
+    support_store_settle(fixture);
+}
+
+static size_t count_of(const char *job)
+{
+    struct support_rows rows;
+    support_store_query(
+        fixture, &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_RUNS, .job = job, .limit = 1000},
+        &rows);
+    const size_t count = rows.count;
+    support_rows_deinit(&rows);
+    return count;
+}
+
+static void finished_batches_displace_only_their_own_tasks(void **state)
+{
+    (void)state;
+    support_store_close(fixture);
+    fixture->options.size_max_bytes = 768 * 1024;
+    support_store_open(fixture);
+    put_tasks(1, &(struct node_id){{0}}, 1);
+    for (uint8_t number = 2; number < 22; number++)
+        put_chunk(number, number > 2);
+    assert_int_equal(count_of("main/p"), 1);
+    assert_int_equal(count_of("main/b.00000002.tmp999999"), CHUNK_TASK_COUNT);
+    assert_int_equal(count_of("main/b.00000003.tmp999999"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(finished_batches_displace_only_their_own_tasks, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
                                         support_store_tear_down),
     };
