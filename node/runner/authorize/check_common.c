@@ -5,7 +5,11 @@
 #include "node/runner/authorize/start_check.h"
 #include "proto/record/transient_job.h"
 
-enum { GROWTH_ONE = 1000 };
+enum {
+    GROWTH_ONE = 1000,
+    // Causes may start in any order, so even a small disk remembers more of them than a backfill has.
+    RESERVED_CAUSE_COUNT = 1024,
+};
 
 int check_deny_for(struct check *check, const char *reason)
 {
@@ -172,6 +176,8 @@ void check_complete_key(struct check *check)
     } else {
         complete_trigger_key(check, &check->definition.triggers[check->start->trigger]);
     }
+    if (key->dating == REPLAY_GUARD_BY_CAUSE)
+        key->reserved_count = MAX_OF(key->reserved_count, (uint16_t)RESERVED_CAUSE_COUNT);
     if (transient_is_job(check->definition.name))
         key->expires_ms = transient_expires_ms(check->definition.name);
 }

@@ -276,6 +276,19 @@ static void intervals_of_deleted_jobs_are_dropped(void **state)
     assert_non_null(rate_limit_find_interval(&limit, &(struct hash){{0}}, 0));
 }
 
+static void small_disk_allows_requests_in_reverse_order(void **state)
+{
+    struct world *world = *state;
+    world->seen.disk_count_max = 1;
+    for (int i = 0; i < 4 * REPLAY_GUARD_SERIES_COUNT_MIN; i++) {
+        struct check check;
+        feed_request(world, NOW_MS - i);
+        assert_int_equal(check_start(&check, &world->check, &world->start), 0);
+        replay_guard_add(&world->seen, &check.key, 1, NOW_MS);
+        check_deinit(&check);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -288,6 +301,7 @@ int main(void)
         TEST(open_fails_without_matching_pin_and_genesis),
         TEST(evicted_requests_stay_denied_and_spare_the_schedule),
         TEST(intervals_of_deleted_jobs_are_dropped),
+        TEST(small_disk_allows_requests_in_reverse_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
