@@ -7,6 +7,7 @@ import tree
 
 STRING = r'"(?:[^"\\]|\\.)*"'
 CODE = r"\bREASON_(\w+)"
+RETIRED = {"JOURNAL_FULL"}  # only in the records of earlier versions
 
 
 def read(pattern):
@@ -34,7 +35,7 @@ def arguments(text, start):
 
 
 def violations(sources, counts, makers):
-    unused = set(counts)
+    unused = set(counts) - RETIRED
     for path, text in sources:
         unused -= set(re.findall(CODE, text) + re.findall(r"REASON_CONST\((\w+)\)", text))
         for call in re.finditer(r"\b(\w+)\(", text):

@@ -15,9 +15,9 @@ struct self;
 #define VOTE_STORE_MARK_KEEP_MS (2 * VOTE_STORE_KEEP_MS)  // a younger mark is not merged
 
 enum {
-    VOTE_STORE_MARK_COUNT_KEPT = 4096, // no marks are merged up to this number of jobs
-    VOTE_STORE_JOB_COUNT_MAX = 4096,   // votes per job
-    VOTE_STORE_COUNT_MAX = 32768,      // votes in all; the job with the most forgets first
+    VOTE_STORE_MARK_COUNT_KEPT = BOUND(4096, 2), // no marks are merged up to this number of jobs
+    VOTE_STORE_JOB_COUNT_MAX = 4096,             // votes per job
+    VOTE_STORE_COUNT_MAX = 32768,                // votes in all; the job with the most forgets first
 };
 
 struct vote_store_item {

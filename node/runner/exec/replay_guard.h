@@ -14,7 +14,7 @@
 #include "node/ledger/occurrence_id.h"
 
 enum {
-    REPLAY_GUARD_COUNT_MAX = 65536,     // entries that all series share, besides the newest of each
+    REPLAY_GUARD_COUNT_MAX = BOUND(65536, 1024), // entries that all series share, besides the newest of each
     REPLAY_GUARD_POOL_FACTOR = 6,       // pools are cut down when the whole table is this many times as large
     REPLAY_GUARD_COUNT_KEPT = 4096,     // number of newest entries that never expire, even if the clock jumps
     REPLAY_GUARD_SERIES_COUNT_MIN = 32, // default of `reserved_count`

@@ -164,10 +164,8 @@ static int start_run(struct sim_runner *runner, struct check *check)
                                                      .run = check->run,
                                                      .start = *check->start,
                                                      .started_ms = check->context->wall_ms}};
-    if (journal_start(&runner->real->journal, &entry, &check->key) != 0) {
-        check->rule = 5;
-        return check_deny(check, REASON_JOURNAL_FULL);
-    }
+    const int error = journal_start(&runner->real->journal, &entry, &check->key);
+    assert(!error);
     check_charge(check, &runner->real->rate_limit);
     sim_processes_spawn(runner, check);
     if (check->definition.guarantee == DEFINITION_AT_MOST_ONCE)
