@@ -330,6 +330,9 @@ static int check_submission(const struct table *table, const struct arrival *arr
     uint64_t incarnation = job ? job->incarnation : 0,
              version = job && job->active ? job->active->version : 0;
     if (fields->kind == TABLE_RECORD_DEFINITION || fields->kind == TABLE_RECORD_SECRET) {
+        // A job without a further version number is edited by starting its next incarnation.
+        if (version >= INT64_MAX - 1 && fields->incarnation == incarnation + 2)
+            return table_job_is_paused(job, wall_ms) ? TABLE_WOULD_RESUME : 0;
         bool is_edit =
             incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
         bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;

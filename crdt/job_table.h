@@ -78,6 +78,7 @@ enum {
     TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
     TABLE_NO_JOB,          // the job to pause or delete does not exist
     TABLE_STALE,           // the job has changed since the client read it
+    TABLE_WOULD_RESUME,    // the edit starts a new incarnation, which would end the job's pauses
     TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX pauses that no resume has ended
     TABLE_PAUSED_TOO_OFTEN,
     TABLE_TOO_MANY_JOBS,

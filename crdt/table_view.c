@@ -186,6 +186,7 @@ const char *table_outcome_text(int outcome)
         [TABLE_AHEAD] = "the timestamp is more than a minute ahead of this node's clock",
         [TABLE_NO_JOB] = "there is no such job",
         [TABLE_STALE] = "the job or secret was changed in the meantime",
+        [TABLE_WOULD_RESUME] = "the job has run out of version numbers; resume or remove it before editing",
         [TABLE_TOO_MANY_PAUSES] = "the job already has too many active pauses",
         [TABLE_PAUSED_TOO_OFTEN] =
             "the job was paused too often in the last 400 days; use a blackout instead",

@@ -21,6 +21,8 @@ enum {
     LIMIT_NODE_RECORD_SIZE_MAX = 46 * 1024,   // holds LIMIT_KEPT_COUNT_MAX id prefixes and all labels
     LIMIT_SECRET_RECORD_SIZE_MAX = 48 * 1024, // holds the largest value, selection and list of recipients
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
+    // A full authority log still accepts revocations, up to this many entries in all
+    LIMIT_AUTHORITY_REVOKE_COUNT_MAX = 4 * LIMIT_AUTHORITY_COUNT_MAX,
     LIMIT_KEEP_COUNT_MAX = 400, // maximum records of a revoked key that one revocation can keep valid
     // Largest record sent in gossip; larger ones are announced, then fetched over a stream
     LIMIT_RUMOR_RECORD_SIZE_MAX = 900,

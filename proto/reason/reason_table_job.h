@@ -27,10 +27,19 @@
     ROW(SIGNER_POSTDATED, OTHER, \
         "the signer's key is dated far in the future; run `katydid key grant {signer} --expires TIME`") \
     ROW(FEATURE_UNSUPPORTED, OTHER, "this version does not support {feature}") \
-    ROW(COUNT_WITHOUT_SCHEDULE, OTHER, "`count` limits scheduled runs, but the job has no schedule") \
+    ROW(COUNT_WITHOUT_SCHEDULE, OTHER, \
+        "`count` limits scheduled runs, so it requires a `cron` or `at` trigger, or `every` without `from: end`") \
     ROW(OWNER_TOO_OLD, OTHER, \
         "the job needs {feature}, but {node} is too old; upgrade it, then run `katydid restart`") \
     ROW(TRIGGER_INVALID, OTHER, "trigger {trigger:number}: {error}") \
+    ROW(DEFINITION_INVALID, OTHER, "{error}") \
+    ROW(BLACKOUTS_NOT_SEARCHED, OTHER, "this range includes blackouts, too many to list") \
+    ROW(JOB_QUARANTINED, OTHER, \
+        "quarantined on {node}, whose network process crashed or hung on it twice|; report this bug, and " \
+        "lift the quarantine with `katydid edit {job:job}`, `katydid rm {job}` or an upgrade") \
+    ROW(RECORD_QUARANTINED, OTHER, \
+        "record {record}[ of {job:job}] is quarantined and not loaded, because the network process crashed or " \
+        "hung on it repeatedly|; report this bug, and replace the record or upgrade katydid") \
     ROW(ZONE_RULES_CHANGED, OTHER, "a change of the time zone data passed over this local time") \
     ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine: install or update tzdata") \
     ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \

@@ -143,6 +143,23 @@ static void exchange_remote(struct client *client, struct bytes request)
                                              .text = client->remote->error};
 }
 
+// Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
+static bool fail_request(struct client *client, const char *text)
+{
+    client->is_ended = true;
+    client->end = (struct control_reply){
+        .kind = CONTROL_REPLY_END, .last = true, .exit_status = COMMAND_FAILED, .text = text};
+    return false;
+}
+
+// Returns false if the agent would drop the connection over this request, which may quote a crafted record.
+static bool is_well_formed(struct bytes message)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_request request;
+    return control_request_decode(message, &arena, &request) == 0;
+}
+
 void client_send(struct client *client, const struct control_request *request)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
@@ -156,19 +173,12 @@ void client_send(struct client *client, const struct control_request *request)
     client->reconnect_count = 0;
     client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
-    if (client->remote)
+    if (!is_well_formed(buffer_view(&message)))
+        (void)fail_request(client, "a name, time or number in the request to the agent is out of range");
+    else if (client->remote)
         exchange_remote(client, buffer_view(&message));
     else
         write_request(client);
-}
-
-// Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
-static bool fail_request(struct client *client, const char *text)
-{
-    client->is_ended = true;
-    client->end = (struct control_reply){
-        .kind = CONTROL_REPLY_END, .last = true, .exit_status = COMMAND_FAILED, .text = text};
-    return false;
 }
 
 // Waits until the socket is readable. On a timeout or an error, fails the request and returns false.

@@ -5,11 +5,9 @@
 
 #include "node/calendar/due_times.h"
 #include "node/calendar/time_zone_tzif.h"
-#include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_keys.h"
-#include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_trigger_syntax.h"
-#include "node/ledger/guarantee.h"
+#include "node/ledger/definition_validator.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
 
@@ -208,21 +206,14 @@ static bool check_keys(const struct job_schema_context *context, const struct jo
 
 static bool check_trigger(struct job_reading *reading, size_t index)
 {
-    struct definition alone = *reading->definition;
-    alone.triggers += index;
-    alone.trigger_count = 1;
-    struct preview preview;
-    struct preview_error error;
-    int outcome = preview_open_definition(&alone, NULL, &preview, &error);
-    if (outcome == 0) {
-        preview_close(&preview);
+    struct trigger_error error;
+    if (validator_check_trigger(reading->definition, index, &error))
         return true;
-    }
     const struct job_key *key = job_keys;
     while (key->trigger != reading->triggers[index].kind)
         key++;
     reading->value.error->key = key->name;
-    return job_trigger_fail(reading, reading->trigger_places[index], &error.error);
+    return job_trigger_fail(reading, reading->trigger_places[index], &error);
 }
 
 static bool check_triggers(struct job_reading *reading)
@@ -247,49 +238,11 @@ static size_t size_bound(const struct job_file_node *node)
     return size;
 }
 
-// Returns an error message if keys are missing or conflict, otherwise NULL.
-static const char *find_conflict(const struct definition *definition)
-{
-    bool is_anywhere = definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0];
-    if (!definition->argument_count && !definition->shell && !definition->script)
-        return "no command: set run, shell or script";
-    if (definition->argument_count && definition->shell)
-        return "run and shell cannot be used together";
-    if (job_spread_find_conflict(definition))
-        return job_spread_find_conflict(definition);
-    if (strcmp(definition->zone, "local") == 0 && is_anywhere)
-        return "`zone: local` needs `spread: all` or `node`, to determine which node's zone applies";
-    const bool has_stream = definition_find_stream(definition) != NULL;
-    if (has_stream && is_anywhere)
-        return "a stream needs `spread: all` or `node`, to determine where its command runs";
-    if ((has_stream || definition_is_service(definition)) && definition->fanout.kind)
-        return "a job with `stream` or `restart` cannot be sharded, multi-node or rolling; use `spread: all`";
-    if (definition_is_service(definition) && definition->retry_times)
-        return "`restart: always` repeats a failed command by itself; remove `retry`";
-    if (definition->rate && !has_stream && !due_count_kind(definition, DEFINITION_EVENT) &&
-        !due_count_kind(definition, DEFINITION_AFTER) && !due_count_kind(definition, DEFINITION_MEMBER))
-        return "setting `rate` requires an event, stream, after or member trigger";
-    if (definition->event_input && !has_stream && !due_count_kind(definition, DEFINITION_EVENT))
-        return "`stdin: event` requires an event trigger or a stream";
-    if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
-        is_anywhere)
-        return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";
-    // A limit on the number of runs (`count`) requires a time-based trigger. Runs triggered by events cannot
-    // be counted, because nodes do not agree on the order of events.
-    if (definition->due_count && !due_count_calendars(definition))
-        return "`count` counts due times, so it requires a `cron` or `at` trigger, or `every` without `from: "
-               "end`";
-    return NULL;
-}
-
 static bool check_guarantee(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct definition *definition = reading->definition;
     if (definition->guarantee != DEFINITION_AT_MOST_ONCE)
         return true;
-    const struct reason obstacle = guarantee_find_obstacle(definition);
-    if (obstacle.packed[0])
-        return job_reading_fail(reading, map, "%s", reason_text(obstacle.packed).text);
     return !job_file_find(map, "on_lost") || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
            job_reading_fail(reading, map,
                             "at-most-once cannot be combined with `on_lost: rerun`, because a lost run may "
@@ -299,8 +252,11 @@ static bool check_guarantee(struct job_reading *reading, const struct job_file_n
 static bool check_job(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct definition *definition = reading->definition;
-    const char *problem = find_conflict(definition);
+    const struct reason conflict = validator_find_conflict(definition);
+    const char *problem = validator_find_unused(definition);
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    if (conflict.packed[0])
+        return job_reading_fail(reading, map, "%s", reason_text(conflict.packed).text);
     if (problem)
         return job_reading_fail(reading, map, "%s", problem);
     if (size_bound(map) + size_bound(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)

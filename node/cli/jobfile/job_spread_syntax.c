@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/calendar/due_times.h"
 #include "node/calendar/duration.h"
 #include "node/calendar/text/job_text.h"
 #include "node/calendar/text/phrase.h"
@@ -67,47 +66,6 @@ bool job_spread_check_rolling(struct job_reading *reading, const struct job_file
     definition->fanout.kind = SPREAD_ROLLING;
     definition->fanout.batch_count += !job_file_find(node, "batch");
     return true;
-}
-
-static const char *check_retry_on(const struct definition *definition)
-{
-    if (!definition->retry_times)
-        return "`retry_on: other` has no effect without retries; add `retry`";
-    if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
-        definition->fanout.kind == SPREAD_ROLLING)
-        return "`retry_on: other` conflicts with `node`, `spread: all` and `rolling`, which tie a run to its "
-               "node";
-    return NULL;
-}
-
-static const char *check_node_names(const struct definition *definition)
-{
-    bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
-                      definition->fanout.kind != SPREAD_ROLLING;
-    if (definition->node[0] && !definition_allows_name(definition, definition->node))
-        return "`node` names a node that `not_node` excludes; remove one of them";
-    if (definition->prefer[0] && !has_choice)
-        return "`prefer` has no effect with `node`, `spread: all` or `rolling`; remove it";
-    if (definition->prefer[0] && !definition_allows_name(definition, definition->prefer))
-        return "`prefer` names a node that `not_node` excludes; remove one of them";
-    return NULL;
-}
-
-const char *job_spread_find_conflict(const struct definition *definition)
-{
-    enum spread_kind kind = definition->fanout.kind;
-    if (check_node_names(definition))
-        return check_node_names(definition);
-    if (kind && kind != SPREAD_SHARDS && definition->node[0])
-        return "the job runs on several nodes, but `node` names one node; select them with `where`";
-    if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
-                 due_count_kind(definition, DEFINITION_MEMBER)))
-        return "a boot, file or member trigger cannot start a sharded, multi-node or rolling run; move the "
-               "trigger to another job and depend on that job";
-    if (kind && strcmp(definition->zone, "local") == 0)
-        return "`zone: local` gives each node its own due times, but a sharded, multi-node or rolling run "
-               "needs the same times on all nodes; name a zone";
-    return definition->retry_on ? check_retry_on(definition) : NULL;
 }
 
 // ---- printing ----

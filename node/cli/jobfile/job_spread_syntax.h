@@ -20,10 +20,6 @@ job_reading_key job_spread_read, job_spread_read_batch, job_spread_check_rolling
 void job_spread_print(struct buffer *out, const void *record);
 void job_spread_print_batch(struct buffer *out, const void *record);
 
-// Returns an error message if other keys conflict with `spread`, `rolling`, `retry_on` or node selection,
-// otherwise NULL.
-const char *job_spread_find_conflict(const struct definition *definition);
-
 enum { JOB_SPREAD_TEXT_SIZE = 256 };
 
 // Describes in plain words how a run is distributed over nodes. The text is empty for a job that runs on one

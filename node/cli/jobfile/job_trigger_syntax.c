@@ -305,12 +305,6 @@ bool job_trigger_check_after(struct job_reading *reading, const struct job_file_
     if (job_file_find(node, "window") && !trigger->all)
         return job_reading_fail(reading, node,
                                 "a window applies only when waiting for all of several upstream jobs");
-    for (size_t i = 0; trigger->all && i < trigger->job_count; i++)
-        if (strpbrk(trigger->jobs[i], "*?"))
-            return job_reading_fail(
-                reading, node,
-                "waiting for all upstream jobs requires exact job names, but `%s` is a pattern",
-                trigger->jobs[i]);
     return true;
 }
 

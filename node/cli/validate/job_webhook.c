@@ -7,7 +7,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
-#include "node/ledger/guarantee.h"
+#include "node/ledger/definition_validator.h"
 
 int job_webhook_add_trigger(struct job_schema_job *job, struct arena *arena)
 {
@@ -58,7 +58,7 @@ int job_webhook_check(struct session *session, const struct definition *definiti
     size_t count = 0;
     if (!definition->webhook.gateways)
         return COMMAND_DONE;
-    const struct reason obstacle = guarantee_find_obstacle(definition);
+    const struct reason obstacle = validator_find_conflict(definition);
     if (obstacle.packed[0])
         return print_failure("%s: %s", definition->name, reason_text(obstacle.packed).text);
     if (!directory_next(&session->directory, NULL))

@@ -13,6 +13,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/triggers/sources/webhooks.h"
+#include "node/ledger/definition_validator.h"
 #include "proto/record/change_records.h"
 #include "proto/record/signed_envelope.h"
 #include "proto/record/transient_job.h"
@@ -45,10 +46,23 @@ static const char *refuse_record(const struct api *api, struct bytes record)
     return NULL;
 }
 
+// Returns why the record is an invalid definition, or an empty reason.
+static struct reason validate(struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct definition definition;
+    if (envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_DEFINITION ||
+        definition_decode(envelope.body, &arena, &definition))
+        return (struct reason){0};
+    return validator_check(&definition);
+}
+
 static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
-    struct ingest_result result = {.text = refuse_record(api, record)};
+    const struct reason_text fault = reason_text(validate(record).packed);
+    struct ingest_result result = {.text = fault.text[0] ? fault.text : refuse_record(api, record)};
     int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
     if (outcome == 0) {
         fleet_spread(api->fleet, &result.id, record, NULL);

@@ -41,7 +41,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/guarantee.h"
+#include "node/ledger/definition_validator.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
@@ -83,6 +83,11 @@ static void compile_trigger(struct job *job, const struct definition *definition
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }
 
+static void deny(struct job *job, const char *cause)
+{
+    jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
+}
+
 // Compiles all triggers of the job. While the job's time zone is still loading, that is reported in
 // job->problem. If this node does not have the zone, nothing is compiled and another node will own the job.
 static void compile_all(struct ingest *ingest, struct job *job)
@@ -97,6 +102,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         ingest->self->zones.compare_ms = 0;
     }
     jobs_clear_problem(job);
+    job->spec.is_invalid = false;
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
     if (!zone && !due_needs_zone(definition))
@@ -108,6 +114,10 @@ static void compile_all(struct ingest *ingest, struct job *job)
         return;
     }
     job->spec.zone_requested_ms = 0;
+    const struct reason fault = validator_check(definition);
+    job->spec.is_invalid = fault.packed[0];
+    if (job->spec.is_invalid)
+        deny(job, fault.packed);
     for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++)
         compile_trigger(job, definition, &job->triggers[i], zone);
     zone_agreement_apply(ingest->jobs, job);
@@ -156,14 +166,6 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
     }
 }
 
-// Returns true if the definition limits its number of runs (`count`) but has no calendar trigger. Such a
-// limit cannot be enforced: nodes see events in different orders, so they would disagree on which runs are
-// within it.
-static bool cannot_be_counted(const struct definition *definition)
-{
-    return definition->due_count && !due_count_calendars(definition);
-}
-
 static bool is_postdated(const struct ingest *ingest, const struct job *job)
 {
     return permission_is_postdated(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) &&
@@ -174,11 +176,6 @@ static bool is_grant_invalid(const struct ingest *ingest, const struct job *job)
 {
     return permission_has_expired(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) ||
            is_postdated(ingest, job);
-}
-
-static void deny(struct job *job, const char *cause)
-{
-    jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
 }
 
 // Sets the job's problem to the reason why its signer is not authorized: revoked, out of scope, postdated or
@@ -209,12 +206,8 @@ static void check_runnable(const struct ingest *ingest, struct job *job)
         deny_signer(ingest, job);
     else if (feature)
         deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, feature).packed);
-    else if (cannot_be_counted(definition))
-        deny(job, reason_make(REASON_COUNT_WITHOUT_SCHEDULE).packed);
-    else if (guarantee_find_obstacle(definition).packed[0])
-        deny(job, guarantee_find_obstacle(definition).packed);
     else
-        job->spec.is_denied = false;
+        job->spec.is_denied = job->spec.is_invalid;
 }
 
 static bool needs_clock(const struct definition *definition)

@@ -189,6 +189,7 @@ struct job_spec {
     bool is_at_most_once;
     bool is_service;        // `restart: always` (services.h)
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
+    bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
     bool is_signer_expired; // the signer's key is outside its validity period
 };
 

@@ -85,7 +85,7 @@ const char *start_time_why_expired(const struct jobs *jobs, const struct job *jo
 static uint64_t bounded_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                            int64_t from_ms, uint64_t span_ms)
 {
-    int64_t left_ms = MAX_OF(start_time_deadline_ms(jobs, job, key) - from_ms, 0);
+    int64_t left_ms = MAX_OF(start_time_deadline_ms(jobs, job, key) - MAX_OF(from_ms, 0), 0);
     return MIN_OF(span_ms, (uint64_t)left_ms / 2);
 }
 

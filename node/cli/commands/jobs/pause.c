@@ -12,6 +12,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
+#include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
 
 struct dropped {     // the waiting work that the removal of a job drops
@@ -189,6 +190,9 @@ static int remove_job(struct change *change)
 {
     struct session *session = &change->session;
     const struct definition *definition = &session->view.signed_.definition;
+    if (definition->incarnation == INT64_MAX)
+        return print_failure("%s: %s", name_short_job(session->view.job),
+                             reason_text(validator_check(definition).packed).text);
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .stamp = sign_stamp(&session->signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);

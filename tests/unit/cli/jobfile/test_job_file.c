@@ -347,7 +347,7 @@ static void a_file_with_no_jobs_names_its_namespace(void **state)
 static void invalid_value_error_lists_the_choices(void **state)
 {
     (void)state;
-    rejected("katydid: 1\njobs:\n  a: ^{event: e, run: [x], count: 3}\n", "counts due times");
+    rejected("katydid: 1\njobs:\n  a: ^{event: e, run: [x], count: 3}\n", "limits scheduled runs");
     rejected(LINE_3("{every: 5m, run: [x], busy: ^never}"), "one of queue|replace|allow|skip");
     rejected(LINE_3("{every: 5m, run: [x], catch_up: ^some}"), "one of last|none|all");
     rejected(LINE_3("{every: 5m, run: [x], catch_up: last:^x}"), "`x`");
