@@ -56,6 +56,11 @@ void trigger_free(struct trigger *trigger)
     free(trigger);
 }
 
+bool trigger_is_cron(const struct trigger *trigger)
+{
+    return trigger->kind == TRIGGER_CRON;
+}
+
 bool trigger_next(const struct trigger *trigger, int64_t after_ms, int64_t *ret_due_ms)
 {
     switch (trigger->kind) {
@@ -106,18 +111,30 @@ uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, 
     uint64_t count = MIN_OF(count_between(trigger, low_ms, high_ms), max);
     if (!count)
         return 0;
-    // Find the last of the counted due times by binary search. It is the earliest time by which `count` due
-    // times have passed.
-    int64_t start_ms = low_ms;
-    while (high_ms - low_ms > 1) {
-        int64_t middle_ms = low_ms + (high_ms - low_ms) / 2;
-        if (count_between(trigger, start_ms, middle_ms) >= count)
+    // Find the last of the counted due times by binary search; it is the `rank`-th in (low_ms, high_ms]. Each
+    // round counts only half of what is left, so all rounds together pass over the span once.
+    for (uint64_t rank = count; high_ms - low_ms > 1;) {
+        const int64_t middle_ms = low_ms + (high_ms - low_ms) / 2;
+        const uint64_t lower_count = count_between(trigger, low_ms, middle_ms);
+        if (lower_count >= rank) {
             high_ms = middle_ms;
-        else
+        } else {
             low_ms = middle_ms;
+            rank -= lower_count;
+        }
     }
     *ret_last_ms = high_ms;
     return count;
+}
+
+bool trigger_last(const struct trigger *trigger, int64_t after_ms, int64_t until_ms, int64_t *ret_due_ms)
+{
+    // Schedules can only be searched forwards, so look back over ever longer spans.
+    for (int64_t span_ms = 1000; until_ms > after_ms; until_ms -= span_ms, span_ms *= 8)
+        if (trigger_count_between(trigger, MAX_OF(until_ms - span_ms, after_ms), until_ms, UINT64_MAX,
+                                  ret_due_ms))
+            return true;
+    return false;
 }
 
 int64_t trigger_local_ms(const struct trigger *trigger, int64_t due_ms)

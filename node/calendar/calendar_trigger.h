@@ -42,6 +42,7 @@ struct trigger; // opaque
 int trigger_compile(const struct trigger_source *source, const struct zone *zone, struct trigger_rules rules,
                     struct trigger **ret, struct trigger_error *ret_error) WARN_UNUSED;
 void trigger_free(struct trigger *trigger); // accepts NULL
+bool trigger_is_cron(const struct trigger *trigger);
 
 // Finds the first due time after `after_ms`. Returns false if there is none.
 bool trigger_next(const struct trigger *trigger, int64_t after_ms, int64_t *ret_due_ms);
@@ -55,6 +56,8 @@ int64_t trigger_period_ms(const struct trigger *trigger, int64_t around_ms);
 // to the last one counted. The cost does not depend on how often the trigger fires.
 uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, int64_t until_ms,
                                uint64_t max, int64_t *ret_last_ms);
+// Finds the last due time in (after_ms, until_ms]. Returns false if there is none.
+bool trigger_last(const struct trigger *trigger, int64_t after_ms, int64_t until_ms, int64_t *ret_due_ms);
 
 // Returns the local time that a due time of a cron trigger stands for, in ms since 1970-01-01T00:00:00. If
 // DST moved the due time, that is the skipped time. Returns 0 for other triggers and in UTC.

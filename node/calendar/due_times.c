@@ -1,10 +1,15 @@
 #include "node/calendar/due_times.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_state.h"
 #include "proto/reason/reason.h"
+
+// One step is about as much work as searching this span of a calendar, or as parsing this many bytes.
+#define STEP_SPAN_MS (4 * 366 * 24 * 3600LL * 1000)
+enum { STEP_TEXT_SIZE = 8 };
 
 bool due_has_calendar(const struct definition_trigger *trigger)
 {
@@ -78,19 +83,75 @@ static int open_blackouts(const struct definition *definition, const struct zone
     return 0;
 }
 
-// Returns the `number`-th due time after `after_ms`, counting from 1. The search span is doubled as needed,
-// because counting costs time in proportion to the span.
-static int64_t nth_ms(const struct trigger *trigger, int64_t after_ms, uint64_t number)
+void due_add_steps(const struct due *due, uint64_t steps)
 {
-    int64_t last_ms = LIMIT_WALL_MS_MAX, span_ms = 24LL * 3600 * 1000;
-    while (after_ms < LIMIT_WALL_MS_MAX - span_ms) {
-        if (trigger_count_between(trigger, after_ms, after_ms + span_ms, number, &last_ms) == number)
-            return last_ms;
-        span_ms *= 2;
+    due->work->steps += steps;
+    if (due->meter)
+        *due->meter += steps;
+}
+
+void due_set_meter(struct due *due, uint64_t *meter)
+{
+    due->meter = meter;
+}
+
+uint64_t due_search_limit(const struct due *due)
+{
+    return due->work->steps + due->search_steps;
+}
+
+bool due_may_search(const struct due *due, uint64_t limit)
+{
+    return due->work->steps < limit;
+}
+
+uint64_t due_compile_steps(const struct definition *definition)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < definition->blackout_count; i++)
+        if (definition->blackouts[i].expression)
+            size += strlen(definition->blackouts[i].expression);
+    size *= definition->trigger_count + 1; // each trigger has its own copy
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].expression)
+            size += strlen(definition->triggers[i].expression);
+    return size / STEP_TEXT_SIZE;
+}
+
+bool due_search_trigger(const struct due *due, const struct trigger *trigger, int64_t after_ms,
+                        int64_t *ret_due_ms)
+{
+    const bool is_found = trigger_next(trigger, after_ms, ret_due_ms);
+    // A cron expression whose every match falls into a DST gap is searched up to the last supported year.
+    const int64_t end_ms = is_found ? *ret_due_ms : LIMIT_WALL_MS_MAX;
+    if (trigger_is_cron(trigger) && end_ms > after_ms)
+        due_add_steps(due, (uint64_t)((end_ms - MAX_OF(after_ms, 0)) / STEP_SPAN_MS));
+    return is_found;
+}
+
+// Returns `until_ms`, or the time at which `not_after` or `count` ends the schedule if that is earlier. Due
+// times are counted only as far as they are asked for, and only once.
+static int64_t clamp_to_end_ms(const struct due *due, int64_t until_ms)
+{
+    struct due_work *work = due->work;
+    until_ms = MIN_OF(until_ms, due->last_ms);
+    if (work->left_count && work->counted_ms < until_ms) {
+        int64_t last_ms = until_ms;
+        due_add_steps(due, (uint64_t)((until_ms - work->counted_ms) / STEP_SPAN_MS));
+        work->left_count -=
+            trigger_count_between(due->trigger, work->counted_ms, until_ms, work->left_count, &last_ms);
+        work->counted_ms = work->left_count ? until_ms : last_ms;
     }
-    return trigger_count_between(trigger, after_ms, LIMIT_WALL_MS_MAX, number, &last_ms) == number
-               ? last_ms
-               : LIMIT_WALL_MS_MAX;
+    return MIN_OF(until_ms, work->counted_ms);
+}
+
+static struct due *due_new(const struct definition *definition)
+{
+    struct due *due = base_alloc(1, sizeof *due + definition->blackout_count * sizeof due->blackouts[0]);
+    due->blackout_count = definition->blackout_count;
+    due->search_steps = DUE_SEARCH_STEPS / (uint32_t)MAX_OF(definition->trigger_count, 1);
+    due->work = &due->own_work;
+    return due;
 }
 
 static void set_bounds(const struct definition *definition, struct due *due)
@@ -99,8 +160,8 @@ static void set_bounds(const struct definition *definition, struct due *due)
     due->last_ms = LIMIT_WALL_MS_MAX;
     if (definition->not_before_ms)
         due->after_ms = MAX_OF(due->after_ms, definition->not_before_ms - 1);
-    if (definition->due_count)
-        due->last_ms = nth_ms(due->trigger, due->after_ms, definition->due_count);
+    due->work->left_count = definition->due_count;
+    due->work->counted_ms = definition->due_count ? due->after_ms : LIMIT_WALL_MS_MAX;
     if (definition->not_after_ms)
         due->last_ms = MIN_OF(due->last_ms, definition->not_after_ms);
 }
@@ -111,8 +172,7 @@ int due_open(const struct definition *definition, size_t trigger, const struct z
     const struct definition_trigger *source = &definition->triggers[trigger];
     if (!due_has_calendar(source))
         return DUE_NO_CALENDAR;
-    struct due *due = base_alloc(1, sizeof *due + definition->blackout_count * sizeof due->blackouts[0]);
-    due->blackout_count = definition->blackout_count;
+    struct due *due = due_new(definition);
     int outcome = compile(definition, source, zone, &due->trigger, ret_error);
     if (outcome == 0)
         outcome = open_blackouts(definition, zone, due, ret_error);
@@ -130,8 +190,7 @@ int due_open_limits(const struct definition *definition, const struct zone *zone
 {
     if (!definition->blackout_count && !definition->not_before_ms && !definition->not_after_ms)
         return DUE_NO_CALENDAR;
-    struct due *due = base_alloc(1, sizeof *due + definition->blackout_count * sizeof due->blackouts[0]);
-    due->blackout_count = definition->blackout_count;
+    struct due *due = due_new(definition);
     if (open_blackouts(definition, zone, due, ret_error)) {
         due_free(due);
         return DUE_REFUSED;
@@ -165,10 +224,10 @@ void due_free(struct due *due)
 bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms)
 {
     int64_t due_ms;
-    bool has_one = trigger_next(due->trigger, MAX_OF(after_ms, due->after_ms), &due_ms);
+    bool has_one = due_search_trigger(due, due->trigger, MAX_OF(after_ms, due->after_ms), &due_ms);
     if (has_one && due_ms > due->claimed_ms && due_ms <= due->claimed_ms + due->shift_ms)
         has_one = trigger_next(due->trigger, due->claimed_ms + due->shift_ms, &due_ms);
-    if (!has_one || due_ms > due->last_ms)
+    if (!has_one || due_ms > clamp_to_end_ms(due, due_ms))
         return false;
     *ret_due_ms = due_ms;
     return true;
@@ -176,7 +235,8 @@ bool due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms)
 
 bool due_is(const struct due *due, int64_t due_ms)
 {
-    return due_ms > due->after_ms && due_ms <= due->last_ms && trigger_is_due(due->trigger, due_ms);
+    return due_ms > due->after_ms && due_ms <= clamp_to_end_ms(due, due_ms) &&
+           trigger_is_due(due->trigger, due_ms);
 }
 
 int64_t due_period_ms(const struct due *due, int64_t around_ms)
@@ -189,7 +249,9 @@ uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t unti
 {
     uint64_t count = 0;
     after_ms = MAX_OF(after_ms, due->after_ms);
-    until_ms = MIN_OF(until_ms, due->last_ms);
+    until_ms = clamp_to_end_ms(due, until_ms);
+    if (until_ms > after_ms && trigger_is_cron(due->trigger))
+        due_add_steps(due, (uint64_t)((until_ms - after_ms) / STEP_SPAN_MS));
     if (due->shift_ms > 0) { // count separately before and after the repeated local times
         count = trigger_count_between(due->trigger, after_ms, MIN_OF(until_ms, due->claimed_ms), max,
                                       ret_last_ms);

@@ -75,6 +75,27 @@ bool due_is_blacked_out(const struct due *due, int64_t at_ms, int64_t *ret_end_m
 bool due_blackout_start(const struct due *due, int64_t at_ms, int64_t *ret_start_ms);
 // Finds the next start of a blackout after `after_ms`. Returns false if there is none.
 bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_start_ms);
+// Returns the end of the blackout that covers `at_ms`, or 0 if there is none. Adjacent blackouts are included
+// as far as the work budget goes.
+int64_t due_blackout_end_ms(const struct due *due, int64_t at_ms);
+// Finds the first due time in (after_ms, until_ms] that is outside all blackouts. Returns false if it finds
+// none within the work budget.
+bool due_next_outside(const struct due *due, int64_t after_ms, int64_t until_ms, int64_t *ret_due_ms);
+
+// --- work budget ---
+//
+// Work is counted in steps, so that results do not depend on the machine. A step is one lookup of one
+// blackout, or work of a similar size.
+
+enum { DUE_SEARCH_STEPS = 5000 }; // budget of one search, which a job's triggers share equally
+
+// A loop over blackouts takes a limit when it begins, and gives up once due_may_search() returns false.
+uint64_t due_search_limit(const struct due *due);
+bool due_may_search(const struct due *due, uint64_t limit);
+// Adds the steps of all later lookups to *meter, which must outlive `due`.
+void due_set_meter(struct due *due, uint64_t *meter);
+// Returns the cost of compiling all triggers of the definition; 0 if it has no cron expression.
+uint64_t due_compile_steps(const struct definition *definition);
 
 // --- triggers whose due times cannot be computed in advance ---
 

@@ -29,17 +29,11 @@ int window_compile(const struct definition *definition, const struct definition_
 struct window_span window_at(const struct trigger *window, int64_t at_ms)
 {
     struct window_span span = {.start_ms = 1, .end_ms = INT64_MAX};
-    int64_t found_ms = 0, from_ms = at_ms;
+    int64_t found_ms = 0;
     if (trigger_next(window, at_ms, &found_ms))
         span.end_ms = found_ms;
-    // Schedules can only be searched forwards, so look back over ever longer spans
-    for (int64_t back_ms = 1000; from_ms > 0; back_ms *= 8) {
-        from_ms = MAX_OF(at_ms - back_ms, 0);
-        if (trigger_count_between(window, from_ms, at_ms, UINT64_MAX, &found_ms)) {
-            span.start_ms = found_ms;
-            break;
-        }
-    }
+    if (trigger_last(window, 0, at_ms, &found_ms))
+        span.start_ms = found_ms;
     return span;
 }
 

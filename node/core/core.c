@@ -371,7 +371,8 @@ static void handle_event(struct core *core, const struct event *event)
         read_result(core, event);
         return;
     case EVENT_DEADLINE:
-        return; // nothing to do here, because timers are checked after every event
+        jobs_compile_deferred(&core->ingest); // timers are checked after every event
+        return;
     case EVENT_STORED:
         handle_stored(core, event->is.stored.ticket);
         return;
@@ -486,8 +487,8 @@ static void tick(struct core *core)
 // per loop iteration); doing it on each I/O event would delay probe replies by seconds.
 static bool has_backlog(const struct core *core)
 {
-    return core->has_jobs_due || owner_has_work(&core->jobs) || core->round.left_count ||
-           core->self.table.pruning;
+    return core->has_jobs_due || core->jobs.deferred_count || owner_has_work(&core->jobs) ||
+           core->round.left_count || core->self.table.pruning;
 }
 
 void core_step(struct core *core, const struct event *event)

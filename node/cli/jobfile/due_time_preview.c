@@ -11,7 +11,6 @@
 #include "node/os/clock.h"
 
 enum {
-    JOINED_MAX = 1000, // limit on adjoining blackouts that are merged
     STEPS_MAX = 20000, // limit on steps in the search for a due time outside blackouts
 };
 
@@ -112,8 +111,7 @@ static int64_t blackout_end_ms(const struct preview *preview, int64_t at_ms, siz
 
 int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms)
 {
-    size_t steps;
-    return blackout_end_ms(preview, at_ms, JOINED_MAX, &steps);
+    return preview->due_count ? due_blackout_end_ms(preview->dues[0], at_ms) : 0;
 }
 
 // Like preview_next, but skips due times in blackouts. On failure, *ret_until_ms is the time at which the

@@ -20,8 +20,6 @@
 
 #include <string.h>
 
-enum { BLACKOUT_COUNT_MAX = BOUND(16, 2) }; // blackouts passed over when searching for a due time
-
 struct search {
     const struct schedule *schedule;
     const struct job *job;
@@ -170,7 +168,8 @@ static void find_running(struct search *search)
 // Returns the end of the blackout that covers `at_ms`, or 0 if there is none.
 static int64_t blackout_until_ms(const struct trigger_state *state, int64_t at_ms)
 {
-    return state->compiled ? blackout_end_ms(state->compiled, at_ms) : blackout_event_end_ms(state, at_ms);
+    return state->compiled ? due_blackout_end_ms(state->compiled, at_ms)
+                           : blackout_event_end_ms(state, at_ms);
 }
 
 // Finds a skipped run for which no later run has made up. If a blackout prevented that, the grace starts
@@ -230,13 +229,8 @@ static bool find_due(const struct search *search, const struct trigger_state *st
         return is_due && *ret_due_ms > after_ms && !blackout_until_ms(state, *ret_due_ms);
     }
     after_ms = MAX_OF(after_ms, state->cursor.decided_ms);
-    for (int i = 0;
-         state->compiled && i < BLACKOUT_COUNT_MAX && due_next(state->compiled, after_ms, ret_due_ms); i++) {
-        if (!(after_ms = blackout_until_ms(state, *ret_due_ms)))
-            return true;
-        after_ms--;
-    }
-    return false;
+    return state->compiled &&
+           due_next_outside(state->compiled, after_ms, search->schedule->self->wall_ms, ret_due_ms);
 }
 
 // Finds a due time that passed while this node was up and for which no node has written anything. A replica's
@@ -322,6 +316,8 @@ static void find_absent_task(struct search *search)
 bool overdue_find(const struct schedule *schedule, const struct job *job, const struct overdue_view *view,
                   struct overdue *ret)
 {
+    if (job->spec.has_cron && schedule->self->effort.calendar_steps >= SELF_CALENDAR_STEPS_MAX)
+        return false; // the periodic check of the job's health still finds it
     const struct self *self = schedule->self;
     const uint64_t up_ms = self->now_ms - schedule->fleet->returned_ms,
                    expect_ms = job->spec.expect_within_ms;

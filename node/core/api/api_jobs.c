@@ -20,22 +20,12 @@
 
 enum {
     ANSWER_LIST_MAX = 64, // maximum conflicts or pauses listed per job
-    // Maximum blackout periods skipped when searching for a due time. The search blocks the event loop.
-    ANSWER_BLACKOUT_MAX = 5000,
 };
 
 // Finds the trigger's next due time outside any blackout. Returns false if it finds none.
 static bool next_trigger_due(const struct trigger_state *trigger, int64_t after_ms, int64_t *ret_due_ms)
 {
-    for (int i = 0; trigger->compiled && i < ANSWER_BLACKOUT_MAX; i++) {
-        if (!due_next(trigger->compiled, after_ms, ret_due_ms))
-            return false;
-        int64_t end_ms;
-        if (!due_is_blacked_out(trigger->compiled, *ret_due_ms, &end_ms))
-            return true;
-        after_ms = end_ms - 1;
-    }
-    return false;
+    return trigger->compiled && due_next_outside(trigger->compiled, after_ms, INT64_MAX, ret_due_ms);
 }
 
 // Returns the job's earliest due time after `after_ms`, or 0 if there is none. For a trigger that counts from

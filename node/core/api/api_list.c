@@ -178,13 +178,18 @@ static void filter_successor(struct step *step, const struct job *job)
     api_owner_reply(step->api, step->answer->client, job, &rank);
 }
 
+static uint64_t work_of(const struct api *api)
+{
+    return api->self->effort.scores + api->self->effort.calendar_steps;
+}
+
 // Filters jobs until the step's work counter reaches `budget`. Returns false if jobs remain.
 static bool scan_jobs(struct step *step, uint64_t budget)
 {
     const struct jobs *jobs = step->api->jobs;
     uint64_t *scores = &step->api->self->effort.scores;
     size_t at = jobs_count_up_to(jobs, step->list->last);
-    for (; at < jobs->count && *scores < budget && !awaits_last_run(step);
+    for (; at < jobs->count && work_of(step->api) < budget && !awaits_last_run(step);
          at++, *scores += OWNER_JOB_SCORES) {
         if (!jobs->items[at]->row || transient_is_job(jobs->items[at]->name))
             continue;
@@ -202,7 +207,7 @@ static bool send_soonest(struct step *step, uint64_t budget)
     struct heap_entry first;
     while (is_below_limit(step) && heap_first(&step->list->soonest, &first)) {
         const struct job *job = first.index < jobs->index_count ? jobs->by_index[first.index] : NULL;
-        if (step->api->self->effort.scores >= budget || awaits_last_run(step))
+        if (work_of(step->api) >= budget || awaits_last_run(step))
             return false;
         heap_remove(&step->list->soonest, first.index);
         if (job && job->row)
@@ -215,7 +220,7 @@ void api_list_more(struct api *api, struct answer *answer)
 {
     struct step step = {.api = api, .answer = answer, .list = answer->list};
     const struct owner_view *view = owner_view_get(api->jobs);
-    uint64_t budget = api->self->effort.scores + OWNER_STEP_SCORES;
+    uint64_t budget = work_of(api) + OWNER_STEP_SCORES;
     for (size_t i = 0; i < view->count && step.owner_count < COUNT_OF(step.owners); i++)
         if (node_id_is_among(&view->nodes[i].rank.id, step.list->owners, step.list->owner_count))
             step.owners[step.owner_count++] = &view->nodes[i];

@@ -136,9 +136,10 @@ static void maintain_job(struct core *core, struct job *job)
 // thousands in one step of the event loop would delay all other events.
 static void maintain_jobs(struct core *core)
 {
+    const uint64_t *steps = &core->self.effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
     size_t left = MIN_OF(core->round.left_count, core->jobs.count);
     size_t end = left > STEP_JOB_COUNT ? left - STEP_JOB_COUNT : 0;
-    while (left > end)
+    while (left > end && *steps < steps_max)
         maintain_job(core, core->jobs.items[--left]);
     core->round.left_count = left;
     health_report_send(&core->schedule);
@@ -187,8 +188,10 @@ static void start_round(struct core *core)
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
     remote_dispatch_offer(&core->schedule);
-    core->round = (struct core_round){.left_count = core->jobs.count,
-                                      .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
+    if (!core->round.left_count) // an unfinished round goes on, or its last jobs would never be reached
+        core->round =
+            (struct core_round){.left_count = core->jobs.count,
+                                .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
     if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
         retention_tick(&core->ledger);

@@ -69,6 +69,8 @@ static void compile_trigger(struct job *job, const struct definition *definition
     struct definition effective = *definition;
     const struct definition_trigger *trigger = &definition->triggers[state->trigger];
     effective.since = job->spec.since;
+    if (!table_job_is_runnable(job->row)) // its due times are only counted, for the `denied` records
+        effective.blackout_count = 0;
     state->block_step_ms = block_step_ms(trigger);
     state->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
     int outcome = due_open(&effective, state->trigger, zone, &state->compiled, &error);
@@ -90,6 +92,7 @@ static void deny(struct job *job, const char *cause)
 
 // Compiles all triggers of the job. While the job's time zone is still loading, that is reported in
 // job->problem. If this node does not have the zone, nothing is compiled and another node will own the job.
+// Once the current event has used up its work budget, the job waits as if its zone were loading.
 static void compile_all(struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
@@ -107,19 +110,30 @@ static void compile_all(struct ingest *ingest, struct job *job)
         jobs_clear_trigger(&job->triggers[i]);
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
-    if (!zone && !*problem) {
+    uint64_t *steps = &ingest->self->effort.calendar_steps;
+    job->spec.has_cron = due_needs_zone(definition);
+    job->spec.awaits_compile = job->spec.has_cron && *steps >= SELF_CALENDAR_STEPS;
+    if (job->spec.awaits_compile)
+        *APPEND(ingest->jobs->deferred, ingest->jobs->deferred_count, ingest->jobs->deferred_capacity) =
+            job->index;
+    if (job->spec.awaits_compile || (!zone && !*problem)) {
         jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
         if (!job->spec.zone_requested_ms)
             job->spec.zone_requested_ms = ingest->self->now_ms;
         return;
     }
     job->spec.zone_requested_ms = 0;
+    *steps += due_compile_steps(definition);
     const struct reason fault = validator_check(definition);
     job->spec.is_invalid = fault.packed[0];
     if (job->spec.is_invalid)
         deny(job, fault.packed);
-    for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++)
-        compile_trigger(job, definition, &job->triggers[i], zone);
+    for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        compile_trigger(job, definition, state, zone);
+        if (state->compiled || state->blackout)
+            due_set_meter(state->compiled ? state->compiled : state->blackout->limits, steps);
+    }
     zone_agreement_apply(ingest->jobs, job);
 }
 
@@ -360,7 +374,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
         pass_over(ingest, job, definition->nodes_since); // the edit has selected this node
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
-    if (is_new || job->spec.is_denied)
+    if (is_new || job->spec.is_denied || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
     if (is_new_schedule)
@@ -482,21 +496,35 @@ static void delay_pending(struct ingest *ingest, struct job *job)
     }
 }
 
+static void recompile(struct ingest *ingest, struct job *job)
+{
+    compile_all(ingest, job);
+    check_runnable(ingest, job);
+    suspension_update(ingest->schedule, job);
+    delay_pending(ingest, job);
+    if (!ingest->self->is_ready)
+        return;
+    owner_enqueue(ingest->jobs, job);
+    schedule_job(ingest->schedule, job);
+}
+
 static void recompile_zone(struct ingest *ingest, const char *zone)
 {
     JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
         const struct definition *definition = jobs_definition(ingest->jobs, job);
-        if (!definition || strcmp(definition->zone, zone) != 0)
-            continue;
-        compile_all(ingest, job);
-        check_runnable(ingest, job);
-        suspension_update(ingest->schedule, job);
-        delay_pending(ingest, job);
-        if (!ingest->self->is_ready)
-            continue;
-        owner_enqueue(ingest->jobs, job);
-        schedule_job(ingest->schedule, job);
+        if (definition && strcmp(definition->zone, zone) == 0)
+            recompile(ingest, job);
+    }
+}
+
+void jobs_compile_deferred(struct ingest *ingest)
+{
+    struct jobs *jobs = ingest->jobs;
+    while (jobs->deferred_count && ingest->self->effort.calendar_steps < SELF_CALENDAR_STEPS) {
+        struct job *job = jobs->by_index[jobs->deferred[--jobs->deferred_count]];
+        if (job && job->row && job->spec.awaits_compile)
+            recompile(ingest, job);
     }
 }
 

@@ -14,6 +14,8 @@ struct table_job;
 // Creates, rebuilds or removes the in-memory job to match its row in the job table. After a row changes, call
 // this before anything else uses the job.
 void jobs_update(struct ingest *ingest, struct table_job *row);
+// Compiles jobs that earlier events had no work budget for, as far as the budget of this event goes.
+void jobs_compile_deferred(struct ingest *ingest);
 // Rechecks whether the operator who signed the job is still authorized. Called periodically, because the
 // operator's grant can expire without any new record arriving.
 void jobs_tick(struct ingest *ingest, struct job *job);

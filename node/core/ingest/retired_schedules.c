@@ -82,6 +82,7 @@ static int view_init(struct item_view *view, struct ingest *ingest, struct retir
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
             return VIEW_OBSOLETE; // this build cannot compile the trigger, so it has no due times
     }
+    ingest->self->effort.calendar_steps += due_compile_steps(&view->definition);
     view->zone = zone;
     return zone ? 0 : VIEW_NEEDS_ZONE;
 }
@@ -239,9 +240,11 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
 
 void retired_tick(struct ingest *ingest)
 {
+    const uint64_t *steps = &ingest->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
     struct retired_schedules *retired = &ingest->retired;
     size_t count = retired->count;
-    for (size_t i = 0, checked = 0; i < count && checked < RETIRED_CHECK_COUNT && !retired->client; i++) {
+    for (size_t i = 0, checked = 0;
+         i < count && checked < RETIRED_CHECK_COUNT && *steps < steps_max && !retired->client; i++) {
         struct retired_item *item = retired->count ? &retired->items[retired->next++ % retired->count] : NULL;
         if (!item || ingest->self->now_ms < item->check_ms)
             continue;
@@ -482,7 +485,7 @@ static const struct job *evidence_job(const struct ingest *ingest, const struct 
 // Writes one skip record for the next consecutive due times that have no record yet and were missed for the
 // same reason. Returns false if no such due times remain, or if an offline node may have run them.
 static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
-                         size_t trigger)
+                         size_t trigger, uint64_t search_limit)
 {
     struct retired_item *item = view->item;
     const struct due *due = view->triggers[trigger];
@@ -493,11 +496,12 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
                                .reason = item->is_deleted ? REASON_CONST(NO_NODE_BEFORE_DELETION)
                                                           : REASON_CONST(NO_NODE_BEFORE_CHANGE),
                                .at_ms = ingest->self->wall_ms};
+    struct reason unsearched = {0};
     int64_t start_ms;
     if (!due || !due_next(due, item->decided_ms[trigger], &key.due_ms) || key.due_ms > item->until_ms)
         return false;
     int64_t until_ms = gap_end_ms(ingest, view, answer, &key);
-    int64_t end_ms = blackout_end_ms(due, key.due_ms);
+    int64_t end_ms = due_blackout_end_ms(due, key.due_ms);
     const struct job *job = evidence_job(ingest, view);
     const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
     const struct reason unknown =
@@ -508,6 +512,10 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
         skip.status = LEDGER_LOST;
         skip.reason = unknown.packed;
         until_ms = MIN_OF(until_ms, horizon_ms - 1);
+    } else if (!due_may_search(due, search_limit)) {
+        reason_append(&unsearched, skip.reason);
+        reason_append(&unsearched, REASON_CONST(BLACKOUTS_NOT_SEARCHED));
+        skip.reason = unsearched.packed;
     } else if (end_ms) {
         skip.status = LEDGER_SKIPPED;
         skip.reason = REASON_CONST(BLACKOUT);
@@ -592,9 +600,11 @@ static void settle(struct ingest *ingest, struct item_view *view, struct answer 
         return;
     if (view->item->is_end_unknown)
         view->item->until_ms = last_reported_ms(view->item, answer);
-    for (size_t i = 0; i < view->item->trigger_count; i++)
-        while (settle_range(ingest, view, answer, i))
+    for (size_t i = 0; i < view->item->trigger_count; i++) {
+        const uint64_t limit = view->triggers[i] ? due_search_limit(view->triggers[i]) : 0;
+        while (settle_range(ingest, view, answer, i, limit))
             advance_cursors(ingest, view, answer);
+    }
     bool is_awaited = false;
     for (size_t i = 0; i < view->item->trigger_count; i++)
         is_awaited |= is_undecided(view, i);

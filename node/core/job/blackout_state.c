@@ -7,26 +7,16 @@
 
 #include <stdlib.h>
 
-enum { JOINED_MAX = BOUND(1000, 2) }; // maximum number of adjacent blackouts merged per lookup
-
-int64_t blackout_end_ms(const struct due *due, int64_t at_ms)
-{
-    int64_t end_ms = 0;
-    for (int i = 0; i < JOINED_MAX && due_is_blacked_out(due, end_ms ? end_ms : at_ms, &end_ms); i++)
-        ;
-    return end_ms;
-}
-
 struct reason blackout_explain(const struct job *job, int64_t at_ms)
 {
     int64_t end_ms = 0, later_ms;
     const struct due *due = NULL;
     for (size_t i = 0; i < job->trigger_count && !end_ms; i++)
         if ((due = job->triggers[i].compiled))
-            end_ms = blackout_end_ms(due, at_ms);
+            end_ms = due_blackout_end_ms(due, at_ms);
     if (!end_ms)
         return (struct reason){0};
-    bool is_longer = due_is_blacked_out(due, end_ms, &later_ms); // true if the lookup stopped at JOINED_MAX
+    bool is_longer = due_is_blacked_out(due, end_ms, &later_ms); // true if the lookup ran out of budget
     return reason_make(is_longer ? REASON_BLACKOUT_UNTIL_AT_LEAST : REASON_BLACKOUT_UNTIL, end_ms);
 }
 
@@ -58,5 +48,5 @@ const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_
 
 int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms)
 {
-    return state->blackout ? blackout_end_ms(state->blackout->limits, at_ms) : 0;
+    return state->blackout ? due_blackout_end_ms(state->blackout->limits, at_ms) : 0;
 }

@@ -35,9 +35,7 @@ void blackout_free(struct blackout *blackout); // accepts NULL
 
 // Returns the reason why the trigger may not start a run at `at_ms`, or NULL if it may.
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms);
-// Returns the end of the blackout that covers `at_ms`, including adjacent blackouts, or 0 if there is none.
-int64_t blackout_end_ms(const struct due *due, int64_t at_ms);
-// Like blackout_end_ms(), for a non-calendar trigger.
+// Like due_blackout_end_ms(), for a non-calendar trigger.
 int64_t blackout_event_end_ms(const struct trigger_state *state, int64_t at_ms);
 // Returns a reason that says when the blackout at `at_ms` ends, or an empty reason if there is no blackout.
 struct reason blackout_explain(const struct job *job, int64_t at_ms);

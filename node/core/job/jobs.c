@@ -70,6 +70,7 @@ static void job_free(struct job *job)
 
 void jobs_deinit(struct jobs *jobs)
 {
+    free(jobs->deferred);
     for (size_t i = 0; i < jobs->count; i++)
         job_free(jobs->items[i]);
     free(jobs->items);

@@ -181,6 +181,8 @@ struct job_spec {
     bool needs_clock;    // only a node with a trusted clock may own the job
     bool has_circuit_breaker; // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;   // at least one trigger is not a calendar trigger
+    bool has_cron;            // a trigger, window or blackout has a cron expression
+    bool awaits_compile;      // left for jobs_compile_deferred()
     bool has_webhook;
     bool has_dependencies; // at least one trigger depends on other jobs (sources/job_completions.h)
     bool had_dependencies; // a version that was recently replaced had such a trigger
@@ -357,6 +359,8 @@ struct jobs {
     size_t free_index;   // lowest index that may be free
     struct heap due;     // timer heap: wall time of each job's next schedule_wake()
     size_t attempt_rows; // approximate total size of all jobs' attempt tables
+    uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
+    size_t deferred_count, deferred_capacity;
     struct owners owners;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
     // run afterwards.

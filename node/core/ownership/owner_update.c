@@ -162,9 +162,10 @@ void owner_all(struct takeovers *takeovers)
 
 void owner_work(struct takeovers *takeovers)
 {
+    const uint64_t *steps = &takeovers->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
     struct owners *owners = &takeovers->jobs->owners;
     while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
-           takeovers->self->effort.scores < OWNER_STEP_SCORES) {
+           takeovers->self->effort.scores < OWNER_STEP_SCORES && *steps < steps_max) {
         struct job *job = takeovers->jobs->by_index[owners->queue[owners->next++]];
         if (!job || !job->ranking.is_queued)
             continue; // the job was deleted, and its index may have been reused

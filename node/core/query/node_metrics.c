@@ -160,11 +160,12 @@ static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
 // Collects one page of jobs following `after`. Returns false if more remain.
 static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *walk)
 {
+    const uint64_t *steps = &ingest->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
     const uint64_t *scores = &ingest->self->effort.scores, budget = *scores + OWNER_STEP_SCORES;
     size_t at = jobs_count_up_to(ingest->jobs, after);
     const size_t end = MIN_OF(at + NODE_METRICS_SCAN_COUNT, ingest->jobs->count);
     while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
-           *scores < budget)
+           *scores < budget && *steps < steps_max)
         visit_job(ingest, walk, ingest->jobs->items[at++]);
     // The page ends at the first job whose data is still being read from disk. If that leaves it less than a
     // quarter full, return no jobs yet. Otherwise the client would fetch many tiny pages, one per disk read.

@@ -57,7 +57,7 @@ bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger
     int64_t first_ms, end_ms;
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms))
         return false;
-    end_ms = blackout_end_ms(state->compiled, first_ms);
+    end_ms = due_blackout_end_ms(state->compiled, first_ms);
     if (!end_ms || end_ms > schedule->self->wall_ms)
         return false;
     return schedule_skip_until(schedule, job, state, end_ms - 1, &skip) > 0;
@@ -74,12 +74,20 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
                                                             : REASON_CONST(NO_NODE)};
     const struct ledger_skip passed_over = {.status = LEDGER_SKIPPED,
                                             .reason = REASON_CONST(ZONE_RULES_CHANGED)};
+    const uint64_t limit = due_search_limit(state->compiled);
     uint64_t missed = 0;
     int64_t first_ms, start_ms;
     while (due_next(state->compiled, state->cursor.decided_ms, &first_ms) && first_ms <= until_ms) {
+        if (!due_may_search(state->compiled, limit)) {
+            struct reason reason = {0};
+            reason_append(&reason, skip.reason);
+            reason_append(&reason, REASON_CONST(BLACKOUTS_NOT_SEARCHED));
+            const struct ledger_skip rest = {.status = LEDGER_MISSED, .reason = reason.packed};
+            return missed + schedule_skip_until(schedule, job, state, until_ms, &rest);
+        }
         if (misfire_blackout(schedule, job, state))
             continue;
-        if (blackout_end_ms(state->compiled, first_ms))
+        if (due_blackout_end_ms(state->compiled, first_ms))
             break; // this due time lies in a blackout that has not ended yet
         int64_t before_ms = until_ms;
         if (due_next_blackout(state->compiled, first_ms, &start_ms))
@@ -94,11 +102,13 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
     return missed;
 }
 
-// Finds the last due time in (after, until] that is outside any blackout. Returns false if there is none.
+// Finds the last due time in (after, until] that is outside any blackout. Returns false if it finds none
+// within the work budget.
 static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_ms, int64_t *ret_last_ms)
 {
     int64_t last_ms, start_ms;
-    while (due_count_between(due, after_ms, until_ms, UINT32_MAX, &last_ms)) {
+    const uint64_t limit = due_search_limit(due);
+    while (due_may_search(due, limit) && due_count_between(due, after_ms, until_ms, UINT32_MAX, &last_ms)) {
         if (!due_blackout_start(due, last_ms, &start_ms)) {
             *ret_last_ms = last_ms;
             return true;
@@ -136,10 +146,11 @@ static int64_t run_after_ms(const struct schedule *schedule, const struct job *j
 void misfire_apply(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     int64_t first_ms, last_ms, late_ms = schedule->self->wall_ms - SCHEDULE_LATE_MS - 1;
-    while (misfire_blackout(schedule, job, state))
+    const uint64_t limit = due_search_limit(state->compiled);
+    while (due_may_search(state->compiled, limit) && misfire_blackout(schedule, job, state))
         ;
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > late_ms ||
-        blackout_end_ms(state->compiled, first_ms))
+        due_blackout_end_ms(state->compiled, first_ms) > schedule->self->wall_ms)
         return;
     int64_t after_ms = run_after_ms(schedule, job, state, first_ms, late_ms);
     // Due times up to the cursor were already claimed or skipped, and must not be handled again
@@ -165,7 +176,7 @@ void misfire_catch_up_range(struct schedule *schedule, struct job *job, struct t
     while (due_next(state->compiled, state->cursor.decided_ms, &due_ms) && due_ms <= until_ms) {
         if (misfire_blackout(schedule, job, state))
             continue;
-        if (blackout_end_ms(state->compiled, due_ms))
+        if (due_blackout_end_ms(state->compiled, due_ms))
             return;
         const struct attempts_key key = schedule_key(schedule, job, state, due_ms);
         const struct jobs_pending pending = {.key = key,

@@ -32,8 +32,9 @@
 
 bool schedule_run_due(struct schedule *schedule)
 {
+    const uint64_t *steps = &schedule->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
     struct heap_entry first;
-    for (int i = 0; i < SCHEDULE_STEP_JOBS; i++) {
+    for (int i = 0; i < SCHEDULE_STEP_JOBS && *steps < steps_max; i++) {
         if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
             return false;
         struct job *job = schedule->jobs->by_index[first.index];
@@ -142,7 +143,8 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     open_hold_due_times(schedule->jobs, job, state, schedule->self->wall_ms);
     misfire_apply(schedule, job, state);
     // At most 1000 claims per call, to keep the event loop responsive; the next call continues
-    for (int claims = 0; claims < 1000; claims++) {
+    const uint64_t limit = due_search_limit(state->compiled);
+    for (int claims = 0; claims < 1000 && due_may_search(state->compiled, limit); claims++) {
         if (misfire_blackout(schedule, job, state))
             continue;
         if (!due_next(state->compiled, state->cursor.decided_ms, &due_ms) ||

@@ -56,7 +56,7 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
     }
     if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &due_ms))
         return INT64_MAX;
-    int64_t end_ms = blackout_end_ms(state->compiled, due_ms);
+    int64_t end_ms = due_blackout_end_ms(state->compiled, due_ms);
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }
 
@@ -183,15 +183,17 @@ static int64_t next_check_ms(const struct schedule *schedule, const struct job *
 void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
-    if (schedule_may_start(schedule, job)) {
+    if (!schedule_may_start(schedule, job)) {
+        jobs_leave_queue_all(schedule->jobs, job);
+    } else if (schedule->self->effort.calendar_steps >= SELF_CALENDAR_STEPS_MAX) {
+        wake_ms = schedule->self->wall_ms; // schedule_wake() computes the real time
+    } else {
         for (size_t i = 0; !job->suspension && !job->ownership.is_executor && i < job->trigger_count; i++) {
             local_due_rewind(&job->triggers[i]);
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
         }
         for (size_t i = 0; i < job->pending.count; i++)
             wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
-    } else {
-        jobs_leave_queue_all(schedule->jobs, job);
     }
     if (wake_ms == INT64_MAX)
         heap_remove(&schedule->jobs->due, job->index);

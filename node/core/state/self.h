@@ -23,6 +23,12 @@
 #include "proto/record/member_records.h"
 #include "proto/record/signed_envelope.h"
 
+// Limits on the calendar work for one event, in the steps of calendar/due_times.h.
+enum {
+    SELF_CALENDAR_STEPS = 10000,      // a loop over jobs that has done this much continues in a later event
+    SELF_CALENDAR_STEPS_MAX = 200000, // from here on, loops that cannot be interrupted put their searches off
+};
+
 struct self {
     struct node_id id;
     struct envelope_signer signer;
@@ -73,10 +79,11 @@ struct self {
 
     struct metrics metrics;
     struct outbox outbox;
-    uint64_t last_query;     // counter for query ids
-    uint64_t rejected;       // number of records and packets rejected since startup
-    struct effort {          // work done for the current event; the simulator checks it against limits
-        uint64_t scores;     // (job, node) rendezvous scores computed
+    uint64_t last_query; // counter for query ids
+    uint64_t rejected;   // number of records and packets rejected since startup
+    struct effort {      // work done for the current event; the simulator checks it against limits
+        uint64_t scores; // (job, node) rendezvous scores computed
+        uint64_t calendar_steps;
         uint64_t signatures; // peer signatures verified
         // True if the current event must be handled quickly, so work that was postponed earlier is not
         // resumed during it (core.c).

@@ -42,10 +42,10 @@ static void a_blackout_ends_at_the_first_instant_outside(void **state)
     const struct definition_blackout one = {.from_ms = FIRST_MS, .length_ms = HOUR_MS};
     const struct definition definition = with_blackouts(&one, 1);
     struct due *due = open_due(&definition);
-    assert_int_equal(blackout_end_ms(due, FIRST_MS - 1), 0);
-    assert_int_equal(blackout_end_ms(due, FIRST_MS), FIRST_MS + HOUR_MS);
-    assert_int_equal(blackout_end_ms(due, FIRST_MS + HOUR_MS - 1), FIRST_MS + HOUR_MS);
-    assert_int_equal(blackout_end_ms(due, FIRST_MS + HOUR_MS), 0);
+    assert_int_equal(due_blackout_end_ms(due, FIRST_MS - 1), 0);
+    assert_int_equal(due_blackout_end_ms(due, FIRST_MS), FIRST_MS + HOUR_MS);
+    assert_int_equal(due_blackout_end_ms(due, FIRST_MS + HOUR_MS - 1), FIRST_MS + HOUR_MS);
+    assert_int_equal(due_blackout_end_ms(due, FIRST_MS + HOUR_MS), 0);
     due_free(due);
 }
 
@@ -62,7 +62,7 @@ static void overlapping_and_adjacent_blackouts_merge(void **state)
     };
     const struct definition definition = with_blackouts(chain, COUNT_OF(chain));
     struct due *due = open_due(&definition);
-    assert_int_equal(blackout_end_ms(due, FIRST_MS + 5), FIRST_MS + 150 * MINUTE_MS);
+    assert_int_equal(due_blackout_end_ms(due, FIRST_MS + 5), FIRST_MS + 150 * MINUTE_MS);
     due_free(due);
 }
 
