@@ -570,3 +570,8 @@ const struct authority_log *core_authority(const struct core *core)
 {
     return &core->self.authority;
 }
+
+struct quarantine *core_quarantine(struct core *core)
+{
+    return &core->self.quarantine;
+}

@@ -30,5 +30,8 @@ bool core_is_idle(const struct core *core);
 // core_step().
 const struct webhooks *core_webhooks(const struct core *core);
 const struct authority_log *core_authority(const struct core *core);
+// Returns the node's quarantine, which lives as long as the core. The caller adds earlier crashes to it
+// before the first core_step(), and saves its current mark if the process dies.
+struct quarantine *core_quarantine(struct core *core);
 
 #endif

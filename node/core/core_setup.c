@@ -103,6 +103,7 @@ void core_free(struct core *core)
     held_deinit(&core->ingest.held);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
+    quarantine_deinit(&core->self.quarantine);
     member_events_deinit(&core->sources.member_events);
     webhooks_deinit(&core->sources.webhooks);
     event_set_deinit(&core->self.events);

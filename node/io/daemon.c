@@ -13,6 +13,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/io/control_server.h"
+#include "node/io/crash_log.h"
 #include "node/io/daemon_options.h"
 #include "node/io/http/http_thread.h"
 #include "node/io/http/webhook_thread.h"
@@ -173,6 +174,7 @@ static void handle_event(struct feed *feed, struct event *event)
     const uint64_t suspended_ms = gap_suspended_ms(&daemon->gap, event->now_ms, event->boottime_ns);
     event->gap_ms = MAX_OF(event->gap_ms, suspended_ms);
     core_step(daemon->core, event);
+    crash_log_on_progress();
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
     runner_peer_on_progress(&daemon->runner, event->now_ms);
@@ -482,6 +484,12 @@ static void run(struct daemon *daemon, uint64_t generation)
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     daemon->clock_checked_ms = clock_now_ms();
     uv_timer_start(&daemon->beat, beat, 0, 0);
+    const int error = crash_log_open(CHILD_NET_FD, core_quarantine(daemon->core));
+    if (error)
+        process_log(
+            EFFECT_WARNING,
+            "cannot use DIR/net/crashes, so a job that crashes this process may not be quarantined: %s",
+            strerror(-error));
     boot(daemon, generation);
     store_start(daemon->store);
     uv_poll_start(&daemon->store_poll, UV_READABLE, on_store_ready);
@@ -511,6 +519,7 @@ static int start_and_run(struct daemon *daemon)
     int result = uv_loop_close(&daemon->loop);
     assert(result == 0);
     store_close(daemon->store);
+    crash_log_close();
     core_free(daemon->core);
     runner_peer_deinit(&daemon->runner);
     return daemon->exit_status;

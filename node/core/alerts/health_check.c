@@ -399,6 +399,7 @@ static void check_webhook(const struct schedule *schedule, const struct job *job
 void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
                       struct health_check *ret)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
     // The operator who started a transient job sees its outcome, and no later run could clear a failure.
     if (transient_is_job(job->name)) {
         *ret = (struct health_check){.summary.state = HEALTH_UNKNOWN};

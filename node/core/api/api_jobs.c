@@ -33,6 +33,7 @@ static bool next_trigger_due(const struct trigger_state *trigger, int64_t after_
 // even if it is not after `after_ms`.
 static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
+    JOBS_WORK_ON(api->jobs, job);
     int64_t next_ms = 0;
     for (size_t i = 0; i < job->trigger_count; i++) {
         const struct trigger_state *trigger = &job->triggers[i];
@@ -102,7 +103,7 @@ static const char *truncated_text(struct buffer *buffer)
         text[LIMIT_TEXT_SIZE_MAX] = '\0';
         name_trim(text);
     }
-    return text;
+    return text ? text : "";
 }
 
 // Describes when and where the job runs. Times use the job's time zone, since the agent does not know the
@@ -146,6 +147,7 @@ static void add_last_run(const struct answer_last_run *last, const struct health
 static void reply_job(struct api *api, const struct answer *answer, const struct job *job,
                       struct control_reply reply)
 {
+    JOBS_WORK_ON(api->jobs, job);
     const struct api_job_state state = api_job_state(api, job, answer->health_query);
     const char *replicas[OWNER_REPLICA_COUNT] = {0};
     struct control_job *out = &reply.is.job;
@@ -153,7 +155,8 @@ static void reply_job(struct api *api, const struct answer *answer, const struct
     struct owner_rank rank;
     const struct reason blackout = blackout_explain(job, api->self->wall_ms);
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    describe_job(api, job, &when, &where);
+    if (!job->spec.is_quarantined)
+        describe_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;
     out->owner = name_replicas(api, &rank, replicas);

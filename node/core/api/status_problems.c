@@ -443,6 +443,7 @@ static bool has_next_step(const char *problem)
                                              REASON_FAILED_ON_OFFLINE_NODE,
                                              REASON_HEALTH_REPORTS_DROPPED,
                                              REASON_NO_MAJORITY,
+                                             REASON_JOB_QUARANTINED,
                                              REASON_NO_VOTERS,
                                              REASON_WEBHOOK_NO_LISTENER,
                                              REASON_WEBHOOK_GATEWAY_DENIED,
@@ -577,6 +578,31 @@ static void find_missing_secrets(const struct api *api, struct found *found)
     }
 }
 
+// Reports the records that this node does not load, and the jobs that any node has quarantined.
+static void find_quarantined(const struct api *api, struct found *found)
+{
+    const struct features plain = features_of_build();
+    for (size_t i = 0; i < api->self->quarantine.count; i++) {
+        const struct quarantine_item *item = &api->self->quarantine.items[i];
+        char id[2 * 6 + 1];
+        hex_encode(item->mark.record.b, sizeof id / 2, id);
+        if (quarantine_is_missing(item, &api->self->table))
+            add_problem(found, about_node(api, &api->self->id),
+                        reason_make(REASON_RECORD_QUARANTINED, id, item->mark.job));
+    }
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
+        const struct features *features = node->is_revoked ? NULL : fleet_features(api->fleet, &node->id);
+        const size_t count = features && memcmp(features, &plain, sizeof plain) != 0 ? api->jobs->count : 0;
+        for (size_t i = 0; i < count; i++) {
+            const struct job *job = api->jobs->items[i];
+            if (job->row && jobs_is_quarantined_by(job, features))
+                add_problem(found, about_job(job),
+                            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
+                                        reason_make(REASON_JOB_QUARANTINED, node->name, job->name).packed));
+        }
+    }
+}
+
 static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
@@ -633,6 +659,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     if (find_excluded(api, &found))
         return;
     find_own(api, &found);
+    find_quarantined(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
     find_dead(api, &found);

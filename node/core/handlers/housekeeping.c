@@ -110,6 +110,7 @@ static void maintain_job(struct core *core, struct job *job)
         core->round.due_count += job->attempts.count;
         return;
     }
+    JOBS_WORK_ON(&core->jobs, job);
     late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);

@@ -48,6 +48,12 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
     return record && record->incarnation == 1 && record->version == 1;
 }
 
+// Returns true if a node that lacks a record of this kind undoes no revocation, pause or deletion.
+static bool is_dispensable(uint8_t kind)
+{
+    return kind == ENVELOPE_DEFINITION || kind == ENVELOPE_RUN_REQUEST || kind == ENVELOPE_EVENT;
+}
+
 // Queues the record for writing to disk, and returns the ticket that identifies the write. If the disk is
 // full, definitions, run requests and events from a peer may be dropped, since that peer still has them. A
 // record from a local client has already taken effect and must be kept, so it is written to the reserved disk
@@ -55,9 +61,7 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
 static uint64_t store_record(struct ingest *ingest, const struct envelope *envelope,
                              enum ingest_origin origin, const struct ingest_result *result)
 {
-    bool may_drop = origin != INGEST_CLIENT &&
-                    (envelope->kind == ENVELOPE_DEFINITION || envelope->kind == ENVELOPE_RUN_REQUEST ||
-                     envelope->kind == ENVELOPE_EVENT);
+    bool may_drop = origin != INGEST_CLIENT && is_dispensable(envelope->kind);
     bool is_of_new_node =
         origin == INGEST_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
     const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
@@ -77,14 +81,20 @@ static int refuse(struct ingest_result *result, const char *text)
     return INGEST_REFUSED;
 }
 
-// Returns the record id of an envelope that was just accepted, whose signer is therefore known.
-static struct record_id ingest_id(const struct ingest *ingest, const struct envelope *envelope)
+static const struct public_key *find_key(const struct ingest *ingest, const struct envelope *envelope)
 {
     const struct public_key *key = authority_log_find_key(&ingest->self->authority, &envelope->signer);
     const struct directory_node *node =
         key ? NULL : directory_find(&ingest->self->directory, &envelope->signer);
-    assert(key || node);
-    return envelope_id(envelope, &ingest->self->fleet, key ? key : &node->key);
+    return node ? &node->key : key;
+}
+
+// Returns the record id of an envelope whose signer is known.
+static struct record_id ingest_id(const struct ingest *ingest, const struct envelope *envelope)
+{
+    const struct public_key *key = find_key(ingest, envelope);
+    assert(key);
+    return envelope_id(envelope, &ingest->self->fleet, key);
 }
 
 static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *result)
@@ -241,6 +251,54 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     }
 }
 
+// Adds a definition with its job's name in the crash mark. That takes a second decoding, so it is done only
+// after a crash.
+static int add_suspect(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                       struct ingest_result *result)
+{
+    struct quarantine_mark *mark = &ingest->self->quarantine.current;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct table_record_fields fields;
+    if (table_record_read(envelope, &arena, &fields) == 0) {
+        name_join_job(fields.namespace_name, fields.name, mark->job);
+        mark->stamp = fields.stamp;
+    }
+    return add_record(ingest, envelope, origin, result);
+}
+
+static int refuse_quarantined(struct ingest *ingest, struct quarantine_item *item,
+                              struct ingest_result *result)
+{
+    const bool is_new = !item->was_refused;
+    const struct job *job = jobs_find(ingest->jobs, item->mark.job);
+    item->was_refused = true;
+    if (item->mark.job[0] && quarantine_is_missing(item, &ingest->self->table))
+        jobs_announce_quarantine(ingest->jobs, &item->mark.record);
+    if (is_new && job && job->row)
+        jobs_update(ingest, job->row); // stops the version that the record replaces
+    return refuse(
+        result, "the record is quarantined, because the network process crashed on it; see `katydid status`");
+}
+
+// Like add_record(), but blames a crash on the record if the node can do without it (state/quarantine.h).
+static int add_guarded(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                       struct ingest_result *result)
+{
+    struct quarantine *quarantine = &ingest->self->quarantine;
+    if (!is_dispensable(envelope->kind) || !find_key(ingest, envelope))
+        return add_record(ingest, envelope, origin, result);
+    const struct record_id id = ingest_id(ingest, envelope);
+    struct quarantine_item *item = quarantine_find(quarantine, &id.hash);
+    if (quarantine_level_of(item) == QUARANTINE_NOT_LOADED)
+        return refuse_quarantined(ingest, item, result);
+    struct quarantine_scope scope = quarantine_enter(quarantine, QUARANTINE_IN_INGEST, &id.hash, 0, "");
+    const bool is_suspect = item && envelope->kind == ENVELOPE_DEFINITION;
+    const int outcome = (is_suspect ? add_suspect : add_record)(ingest, envelope, origin, result);
+    QUARANTINE_TEST_POINT(quarantine, "ingest");
+    quarantine_leave(&scope);
+    return outcome;
+}
+
 static void note_cause(struct ingest *ingest, uint8_t kind, const struct ingest_result *result)
 {
     const struct event_set_item *event =
@@ -256,7 +314,7 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     *ret_result = (struct ingest_result){.text = ""};
     int malformed = envelope_parse(bytes, &envelope);
     int outcome = malformed ? refuse(ret_result, envelope_outcome_text(malformed))
-                            : add_record(ingest, &envelope, origin, ret_result);
+                            : add_guarded(ingest, &envelope, origin, ret_result);
     if (outcome == INGEST_REFUSED)
         ingest->self->rejected++;
     if (outcome || origin == INGEST_DISK)

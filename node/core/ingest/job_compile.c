@@ -108,6 +108,13 @@ static void compile_all(struct ingest *ingest, struct job *job)
     job->spec.is_invalid = false;
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
+    if (job->spec.is_quarantined) {
+        const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
+        jobs_set_problem(job, reason_make(REASON_JOB_QUARANTINED, node, job->name).packed);
+        jobs_announce_quarantine(ingest->jobs, &job->spec.definition_id);
+        return;
+    }
+    QUARANTINE_TEST_POINT(&ingest->self->quarantine, "compile");
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
     uint64_t *steps = &ingest->self->effort.calendar_steps;
@@ -374,7 +381,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
         pass_over(ingest, job, definition->nodes_since); // the edit has selected this node
     // A job that was not allowed to run is compiled again, because the reason may no longer apply
-    if (is_new || job->spec.is_denied || !table_job_is_runnable(row))
+    if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
     if (is_new_schedule)
@@ -418,6 +425,8 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_SIZE];
     name_join_job(key.namespace_name, key.name, name);
+    JOBS_WORK_ON(ingest->jobs, (&(struct job){.name = name, .row = row})); // the real job may not exist yet
+    QUARANTINE_TEST_POINT(&ingest->self->quarantine, "update");
     if (!transient_is_job(name))
         subscriptions_job(&ingest->answers->watch, name);
     if (retention_forget_expired(ingest->ledger, name))
@@ -436,6 +445,8 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         apply_deletion(ingest, job);
         return;
     }
+    job->spec.is_quarantined =
+        quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
     orphans_on_job(ingest->schedule, job);
     job->spec.is_paused = table_job_is_paused(row, ingest->self->wall_ms);
@@ -498,6 +509,7 @@ static void delay_pending(struct ingest *ingest, struct job *job)
 
 static void recompile(struct ingest *ingest, struct job *job)
 {
+    JOBS_WORK_ON(ingest->jobs, job);
     compile_all(ingest, job);
     check_runnable(ingest, job);
     suspension_update(ingest->schedule, job);

@@ -36,6 +36,7 @@
 #define DAY_MS (24 * 3600 * 1000LL)
 
 struct item_view { // a retired schedule, rebuilt from its old definition
+    struct quarantine_scope scope;
     struct retired_item *item;
     struct job job;
     struct definition definition;
@@ -48,6 +49,7 @@ struct item_view { // a retired schedule, rebuilt from its old definition
 
 static void view_deinit(struct item_view *view)
 {
+    quarantine_leave(&view->scope);
     for (size_t i = 0; i < COUNT_OF(view->triggers); i++)
         due_free(view->triggers[i]);
     arena_deinit(&view->arena);
@@ -63,8 +65,11 @@ static int view_init(struct item_view *view, struct ingest *ingest, struct retir
     const char *problem;
     *view = (struct item_view){.item = item};
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
+        quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)) ||
         item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
         return VIEW_OBSOLETE;
+    view->scope = quarantine_enter(&ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash,
+                                   record->stamp, item->job);
     table_record_definition(record, &view->arena, &view->definition);
     view->job = (struct job){.name = item->job,
                              .incarnation = item->incarnation,

@@ -185,6 +185,15 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
     return job->row ? table_definition(&jobs->self->table, job->row) : NULL;
 }
 
+struct quarantine_scope jobs_enter(const struct jobs *jobs, const struct job *job)
+{
+    const struct table_record *active = job && job->row ? job->row->active : NULL;
+    if (!active)
+        return (struct quarantine_scope){0};
+    return quarantine_enter(&jobs->self->quarantine, QUARANTINE_IN_JOB, &active->id.hash, active->stamp,
+                            job->name);
+}
+
 // Applies a limit of the agent (`--keep-for`, `--keep-runs`) to what a job asks for. A limit of 0 is not set.
 static uint64_t at_most(uint64_t wanted, uint64_t limit)
 {

@@ -18,6 +18,7 @@
 #include "node/core/job/schedule_cursor.h"
 #include "node/core/queue/duration_estimate.h"
 #include "node/core/queue/run_queue_and_preemption.h"
+#include "node/core/state/quarantine.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/base.h"
 #include "proto/base/ids.h"
@@ -29,6 +30,7 @@
 #include "proto/record/ledger_records.h"
 
 struct directory_node;
+struct features;
 
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
@@ -192,6 +194,7 @@ struct job_spec {
     bool is_service;        // `restart: always` (services.h)
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
+    bool is_quarantined;    // not compiled or scheduled on this node (state/quarantine.h)
     bool is_signer_expired; // the signer's key is outside its validity period
 };
 
@@ -401,6 +404,12 @@ size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
 void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 
+// Blames the job's definition for a crash until the end of the enclosing block. `job` may be NULL or deleted.
+#define JOBS_WORK_ON(jobs, job)                                                                              \
+    CLEANUP(quarantine_leave)                                                                                \
+    __attribute__((unused)) struct quarantine_scope job_scope = jobs_enter(jobs, job)
+struct quarantine_scope jobs_enter(const struct jobs *jobs, const struct job *job);
+
 struct table_job *jobs_row(const struct jobs *jobs, const char *name); // job table row, or NULL
 // Returns the job's definition, or NULL if the job is deleted. The pointer is valid until the job's records
 // change or core_step() returns. One that is obtained within JOBS_FOR_EACH is valid for that iteration.
@@ -445,6 +454,11 @@ const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
 // Returns a feature that the job needs and the node has not announced, or NULL if there is none.
 const char *jobs_find_missing_feature(const struct fleet *fleet, const struct definition *definition,
                                       const struct node_id *node);
+// Returns true if a node that announces `features`, which may be NULL, has quarantined the job.
+bool jobs_is_quarantined_by(const struct job *job, const struct features *features);
+// Adds the definition to what this node announces as quarantined, if there is room. It is sent like a
+// feature, which nodes of any version pass on.
+void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition);
 // Returns why the node cannot read one of the job's secrets, or an empty reason if it can read all.
 struct reason jobs_explain_secrets(const struct jobs *jobs, const struct definition *definition,
                                    const struct directory_node *node);

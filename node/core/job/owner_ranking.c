@@ -38,6 +38,7 @@ enum owner_class {
     CLASS_LAST_ELIGIBLE = CLASS_STALLED,
     CLASS_REPLICA,
     CLASS_NO_ZONE,
+    CLASS_QUARANTINED,
     CLASS_NO_DISK,
     CLASS_UNRANKED // a worker, unless the job is pinned to it
 };
@@ -56,6 +57,8 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
 {
     if (!node->can_store)
         return CLASS_NO_DISK;
+    if (jobs_is_quarantined_by(job, node->features))
+        return CLASS_QUARANTINED;
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_NO_ZONE;
     if (!node->takes_work || !is_clock_good(job, node) || !is_eligible)

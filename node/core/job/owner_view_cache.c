@@ -58,6 +58,7 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
         .entry = entry,
         .rank = {.id = entry->id, .weight = entry->weight},
         .zones = member ? &member->zones : &jobs->self->zones.announced,
+        .features = member ? &member->features : &jobs->self->features,
         .clock_error_ms = member ? member->clock_error_ms : clock_error_ms(jobs->self),
         .trusts_clock = member ? member->clock_trusted : clock_is_trusted(jobs->self),
         .profile = member ? member->profile : jobs->self->profile,

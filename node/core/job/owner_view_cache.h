@@ -17,6 +17,7 @@ struct owner_view_node {
     const struct directory_node *entry;
     struct rendezvous_node rank;
     const struct member_zones *zones; // the time zones that the node lacks
+    const struct features *features;
     uint32_t clock_error_ms;
     enum member_stall stall;
     enum profile profile;

@@ -28,6 +28,34 @@ const char *jobs_find_missing_feature(const struct fleet *fleet, const struct de
     return features ? features_find_missing(features, definition) : NULL;
 }
 
+static uint32_t quarantine_tag(const struct hash *definition)
+{
+    return reader_u32(&(struct reader){.rest = bytes_of(definition->b, sizeof definition->b)}) | 1;
+}
+
+bool jobs_is_quarantined_by(const struct job *job, const struct features *features)
+{
+    for (size_t i = 0; features && i < COUNT_OF(features->tags) && features->tags[i]; i++)
+        if (features->tags[i] == quarantine_tag(&job->spec.definition_id))
+            return true;
+    return false;
+}
+
+void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition)
+{
+    uint32_t *tags = jobs->self->features.tags;
+    size_t at = 0;
+    while (at < FEATURES_COUNT_MAX && tags[at] && tags[at] != quarantine_tag(definition))
+        at++;
+    if (at == FEATURES_COUNT_MAX || tags[at])
+        return;
+    tags[at] = quarantine_tag(definition);
+    if (!jobs->self->is_ready) // the node announces itself when it gets ready
+        return;
+    fleet_renew_later(jobs->fleet);
+    fleet_dirty(jobs->fleet);
+}
+
 struct reason jobs_explain_secrets(const struct jobs *jobs, const struct definition *definition,
                                    const struct directory_node *node)
 {

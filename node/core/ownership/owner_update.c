@@ -95,6 +95,7 @@ static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 // Recomputes the job's owner, and starts or abandons a takeover accordingly.
 static void update_owner(struct takeovers *takeovers, struct job *job)
 {
+    JOBS_WORK_ON(takeovers->jobs, job);
     struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);

@@ -65,6 +65,8 @@ void launch_resend(struct schedule *schedule, struct run *run)
 
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
+    QUARANTINE_TEST_POINT(&schedule->self->quarantine, "launch");
     assert(job->row && owner_state_may_start(&job->ownership) && !job->spec.is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);

@@ -394,6 +394,7 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
     }
     if (!run)
         return;
+    JOBS_WORK_ON(schedule->jobs, jobs_find(schedule->jobs, run->job));
     if (frame->kind == FRAME_STARTED)
         handle_started(schedule, run, frame);
     else if (frame->kind == FRAME_DENIED)

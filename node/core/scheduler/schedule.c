@@ -390,6 +390,7 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 
 void schedule_wake(struct schedule *schedule, struct job *job)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
     // The run that just ended may have been one failure too many, in which case the circuit breaker suspends
     // the job.
     if (job->breaker && job->row)

@@ -182,6 +182,7 @@ static int64_t next_check_ms(const struct schedule *schedule, const struct job *
 
 void schedule_job(struct schedule *schedule, struct job *job)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
     int64_t wake_ms = INT64_MAX;
     if (!schedule_may_start(schedule, job)) {
         jobs_leave_queue_all(schedule->jobs, job);

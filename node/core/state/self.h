@@ -13,6 +13,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/state/outbox.h"
+#include "node/core/state/quarantine.h"
 #include "node/core/state/time_zones.h"
 #include "node/core/state/verified_records.h"
 #include "proto/base/address.h"
@@ -75,6 +76,7 @@ struct self {
     struct table table;
     struct event_set events; // unexpired custom events (sources/custom_events.h)
     struct zones zones;
+    struct quarantine quarantine;
     struct verified_records verified;
 
     struct metrics metrics;

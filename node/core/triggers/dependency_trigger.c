@@ -187,6 +187,7 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
 
 void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
     struct completions_view view;
     uint64_t serial = schedule->sources->completions.serial;
     struct rate_scan scan;

@@ -183,6 +183,7 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
             schedule_cancel(schedule, job, run);
     } else if (is_runnable(schedule, job, request) && job->ownership.role == OWNER_STATE_OWNER &&
                !is_in_doubt(schedule, job, row)) {
+        JOBS_WORK_ON(schedule->jobs, job);
         if (request->from_ms)
             backfill_run_request(schedule, job, &row->record->id.hash, request);
         else

@@ -44,8 +44,9 @@ static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t tr
 
 void triggers_scan(struct schedule *schedule, struct job *job)
 {
-    if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger)
+    if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger || job->spec.is_quarantined)
         return;
+    JOBS_WORK_ON(schedule->jobs, job);
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
     if (schedule->self->now_ms >= job->events.rescan_ms)
@@ -77,6 +78,7 @@ static void resume(struct schedule *schedule, struct job *job)
 
 void triggers_recover(struct schedule *schedule, struct job *job)
 {
+    JOBS_WORK_ON(schedule->jobs, job);
     resume(schedule, job);
     completions_offer_again(schedule->sources, job);
 }

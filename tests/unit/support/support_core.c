@@ -178,6 +178,7 @@ void support_core_deinit(struct support_core *core)
     jobs_deinit(&core->jobs);
     ledger_writer_deinit(&core->ledger.writer);
     zones_deinit(&core->self.zones);
+    quarantine_deinit(&core->self.quarantine);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);
