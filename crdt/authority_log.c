@@ -233,13 +233,15 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
         return AUTHORITY_LOG_FORGED;
     if (stored)
         return AUTHORITY_LOG_KNOWN;
-    if (log->entry_count >= LIMIT_AUTHORITY_COUNT_MAX)
+    if (log->entry_count >= LIMIT_AUTHORITY_REVOKE_COUNT_MAX)
         return AUTHORITY_LOG_FULL;
 
     struct authority_log_entry *entry = base_alloc(1, sizeof *entry);
     entry->id = id;
     buffer_add(&entry->envelope, input.data, input.size);
     int outcome = entry_read(log, entry, key, ret_needed);
+    if (log->entry_count >= LIMIT_AUTHORITY_COUNT_MAX && entry->entry.change != AUTHORITY_REVOKE)
+        outcome = AUTHORITY_LOG_FULL;
     if (outcome) {
         entry_free(entry);
         return outcome;

@@ -101,6 +101,7 @@ static void entry_read(struct codec *codec, void *out)
         entry->change = (enum authority_change)change;
         codec_read(codec, &CHANGES[change], parts[change], entry);
     }
+    codec_check(codec, entry->change == AUTHORITY_REVOKE || entry->number <= LIMIT_AUTHORITY_COUNT_MAX);
     codec_check(codec, entry->change != AUTHORITY_VOTERS ||
                            (entry->voters.node_count >= 3 && entry->voters.node_count % 2));
 }
@@ -118,7 +119,7 @@ static void entry_write(const void *in, struct arena *scratch, void *message)
 }
 
 static const struct codec_field ENTRY_FIELDS[] = {
-    CODEC_NUMBER(1, struct authority_entry, number, 1, LIMIT_AUTHORITY_COUNT_MAX),
+    CODEC_NUMBER(1, struct authority_entry, number, 1, LIMIT_AUTHORITY_REVOKE_COUNT_MAX),
     CODEC_ID(2, struct authority_entry, previous),
 };
 static const struct codec_record ENTRY = {AUTHORITY_RECORD(ENTRY_FIELDS, struct authority_entry, entry),

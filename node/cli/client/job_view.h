@@ -37,6 +37,9 @@ typedef int job_view_visit(void *context, const struct job_view *view);
 // errors to stderr.
 int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit,
                   void *context) WARN_UNUSED;
+// Like job_view_each(), but the agent waits for no other node, so a job's health may be too good.
+int job_view_each_local(struct client *client, const struct trust *trust, job_view_visit *visit,
+                        void *context);
 
 // Job names ("namespace/name") for job_view_each_of(), which visits them in this order with all the data that
 // an edit needs. A job that does not exist is visited with a NULL `row`.

@@ -199,7 +199,7 @@ struct node_record nodes_record(const struct session *session, const struct dire
                                  .weight = node->weight,
                                  .is_worker = node->is_worker,
                                  .runner_key = node->runner_key,
-                                 .serial = node->serial + 1,
+                                 .serial = MIN_OF(node->serial + 1, (uint64_t)INT64_MAX),
                                  .at_ms = clock_wall_ms(),
                                  .authority_number = session->signer.authority_number};
     memcpy(record.name, node->name, strlen(node->name) + 1);

@@ -60,7 +60,8 @@ void api_list_jobs(struct api *api, uint64_t client, const struct control_reques
                                           .name_count = request->node && request->node[0]};
     struct node_id owner;
     if (api_find_nodes(api, client, &named, &owner))
-        api_query_latest(api, list_new(api, client, request, &owner, named.name_count));
+        (request->owner_only ? api_list_more : api_query_latest)(
+            api, list_new(api, client, request, &owner, named.name_count));
 }
 
 void api_list_successors(struct api *api, uint64_t client, const struct control_request *request)

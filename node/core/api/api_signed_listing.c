@@ -13,6 +13,8 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 
+#include <string.h>
+
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_RECORD, .is.record = envelope};
@@ -27,15 +29,26 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
     api_reply_record(api, client, buffer_view(&record));
 }
 
+// Sends the record without its body, which the client does not need. The bodies of one key's records could
+// overflow the client's queue, and so prevent the key's revocation.
+static void reply_header(struct api *api, uint64_t client, const struct table_record *record)
+{
+    uint8_t header[ENVELOPE_HEADER_SIZE] = {0};
+    memcpy(header, record->envelope, sizeof header - sizeof(uint32_t)); // all but the size of the body
+    header[1] = ENVELOPE_VERSION; // without the proof of a group signature
+    reply_with_id(api, client, &record->id, bytes_of(header, sizeof header));
+}
+
 // Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
-// are left out, since they expire quickly.
+// are left out, since they expire quickly. So are crafted records that use up the incarnation numbers of a
+// name, which only becomes usable again if the revocation voids them.
 static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
     for (struct table_job *job = NULL; (job = table_next_entry(&api->self->table, job));)
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
-            if (record->is_live && node_id_equal(&by, signer))
-                reply_with_id(api, client, &record->id, table_record_bytes(record));
+            if (record->is_live && node_id_equal(&by, signer) && record->incarnation < INT64_MAX / 2)
+                reply_header(api, client, record);
         }
 }
 

@@ -439,6 +439,8 @@ static void the_log_is_bounded(void **state)
     support_sign_entry(&trust.root, head.number, &before->id.hash, setting("blue"), &envelope);
     assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_FULL);
     assert_int_equal(head.number, LIMIT_AUTHORITY_COUNT_MAX);
+    support_trust_entry(&trust, support_revoke(SUPPORT_BOB, SUPPORT_STAMP), NULL);
+    assert_int_equal(trust.log.revocation_count, 1);
     buffer_deinit(&envelope);
     support_trust_deinit(&trust);
 }

@@ -1,5 +1,6 @@
 // the `expel` command: permanently removes a node from the fleet, which revokes its key and frees its name.
 // Then reports where its jobs moved.
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -17,6 +18,7 @@
 enum {
     TAKEOVER_WAIT_MS = 10000, // how long to wait for other nodes to take over the jobs
     POLL_MS = 200,
+    LISTING_MS = 5000, // longest delay of the expulsion for the sake of the report
 };
 
 struct job {
@@ -63,6 +65,26 @@ static int track_job(void *context, const struct job_view *view)
     if (!job->is_stuck)
         memcpy(job->owner, view->row->owner, strnlen(view->row->owner, NAME_SIZE - 1));
     return COMMAND_DONE;
+}
+
+static bool wait_until(void *context, int socket)
+{
+    const uint64_t end_ms = *(const uint64_t *)context, now_ms = clock_now_ms();
+    return now_ms < end_ms &&
+           poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, (int)(end_ms - now_ms)) > 0;
+}
+
+// Notes the jobs that the node owns, which cannot be found out after its expulsion. Uses a connection of its
+// own and gives up after LISTING_MS, so that no job can hold the expulsion up. Returns false if it gave up.
+static bool list_jobs_briefly(struct session *session, struct expelling *expelling)
+{
+    CLEANUP(client_close) struct client client = {0};
+    uint64_t end_ms = clock_now_ms() + LISTING_MS;
+    if (!client_open_again(&session->client, &client))
+        return false;
+    client.wait = wait_until;
+    client.wait_context = &end_ms;
+    return job_view_each_local(&client, &session->trust, track_job, expelling) == COMMAND_DONE;
 }
 
 static bool is_reassigned(const struct expelling *expelling)
@@ -136,14 +158,17 @@ int commands_expel(const struct command_line *line)
     RETURN_IF_ERROR(nodes_check_unrestricted(&session));
     if (is_purged)
         RETURN_IF_ERROR(nodes_check_unique(&session.directory, command_line_argument(line, 0), node));
-    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, track_job, &expelling));
-    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
-    RETURN_IF_ERROR(secrets_load(&session, &secrets));
-    expelling.rotate = secrets_list_exposed(&secrets, &session.trust.log, &node->id);
     RETURN_IF_ERROR(nodes_expel(&session, node, is_purged, session_add(&session)));
+    const bool is_listed = list_jobs_briefly(&session, &expelling);
     RETURN_IF_ERROR(session_put(&session));
     expelling.is_expelled = true;
-    RETURN_IF_ERROR(wait_for_owners(&session, &expelling));
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    const bool has_secrets = secrets_load(&session, &secrets) == COMMAND_DONE;
+    expelling.rotate =
+        has_secrets ? secrets_list_exposed(&secrets, &session.trust.log, &node->id) : json_array();
+    if (!is_listed || !has_secrets || wait_for_owners(&session, &expelling) != COMMAND_DONE)
+        print_notice("the lists of the node's jobs and secrets may be incomplete; see `katydid jobs` and "
+                     "`katydid secret list`");
     if (command_line_has(line, "json"))
         print_document(&expelling);
     else

@@ -1,4 +1,4 @@
-// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, first re-signs that operator's
+// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, then re-signs that operator's
 // jobs with the caller's key.
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +10,7 @@
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
 #include "proto/base/typo_suggestion.h"
 
@@ -175,6 +176,10 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     job_view_base(&revoking->session.trust, view, &base);
     job_change_set_next(&definition, &base, sign_stamp(signer));
     definition.replaced_count = 0; // nothing more may start under the revoked key's versions
+    const struct reason fault = validator_check(&view->signed_.definition);
+    if (fault.packed[0])
+        return print_failure("%s is not adopted: %s", name_short_job(view->job),
+                             reason_text(fault.packed).text);
     sign_definition(signer, &definition, session_add(&revoking->session));
     return COMMAND_DONE;
 }
@@ -188,10 +193,11 @@ static int visit_job(void *context, const struct job_view *view)
     const struct permission_request request = permission_for_definition(&view->signed_.definition);
     const struct scope *scope = permission_find_scope(&revoking->session.trust.log, &revoking->id);
     const bool is_left = revoking->adopts && (!permission_is_in_scope(scope, &request) ||
-                                              job_view_check_supported(view) != COMMAND_DONE);
+                                              job_view_check_supported(view) != COMMAND_DONE ||
+                                              adopt(revoking, view) != COMMAND_DONE);
     json_array_append_new(is_left ? revoking->not_adopted : revoking->jobs,
                           document_text(name_short_job(view->job)));
-    return revoking->adopts && !is_left ? adopt(revoking, view) : COMMAND_DONE;
+    return COMMAND_DONE;
 }
 
 // Lists the secrets that the key signed or could read. --adopt signs the former again, still encrypted.
@@ -222,10 +228,13 @@ static int collect_secrets(struct revoking *revoking)
                 name.text, name.text);
             continue;
         }
+        if (revoking->adopts && sign_check(&session->signer, request.action, secret.namespace_name, NULL)) {
+            print_notice("secret %s is not adopted", name.text);
+            continue;
+        }
         json_array_append_new(revoking->secrets, document_text(name.text));
         if (!revoking->adopts)
             continue;
-        RETURN_IF_ERROR(sign_check(&session->signer, request.action, secret.namespace_name, NULL));
         secret.version++;
         secret.stamp = sign_stamp(&session->signer);
         sign_secret(&session->signer, &secret, session_add(session));
@@ -233,19 +242,46 @@ static int collect_secrets(struct revoking *revoking)
     return COMMAND_DONE;
 }
 
-// Lists the jobs signed by the key that is being revoked and, with --adopt, re-signs them with the caller's
-// key. This happens before the revocation, so that the jobs keep running throughout.
-static int collect_jobs(const struct command_line *line, struct revoking *revoking)
+static int open_adopter(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
-    if (revoking->adopts)
-        RETURN_IF_ERROR(sign_open(line, &session->client, &session->trust, &session->signer));
-    if (revoking->adopts && node_id_equal(&session->signer.operator_->id, &revoking->id))
+    RETURN_IF_ERROR(sign_open(line, &session->client, &session->trust, &session->signer));
+    if (node_id_equal(&session->signer.operator_->id, &revoking->id))
         return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
                              "another with --operator FILE");
-    RETURN_IF_ERROR(collect_secrets(revoking));
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit_job, revoking));
-    return session_put(session);
+    return COMMAND_DONE;
+}
+
+// Submits the session's records: one for each name in `secrets`, then one for each in `jobs`. If the agent
+// refuses any, submits them one by one, and moves the names of the refused ones to `not_adopted`.
+static void put_adopted(struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    const size_t secret_count = json_array_size(revoking->secrets);
+    AUTO_FREE struct bytes *records = base_alloc(session->record_count, sizeof *records);
+    for (size_t i = 0; i < session->record_count; i++)
+        records[i] = buffer_view(&session->records[i]);
+    if (sign_put(&session->client, records, session->record_count) == COMMAND_DONE)
+        return;
+    for (size_t i = session->record_count; i-- > 0;) {
+        json_t *names = i < secret_count ? revoking->secrets : revoking->jobs;
+        const size_t at = i < secret_count ? i : i - secret_count;
+        if (sign_put(&session->client, &records[i], 1) == COMMAND_DONE)
+            continue;
+        json_array_append(revoking->not_adopted, json_array_get(names, at));
+        json_array_remove(names, at);
+    }
+}
+
+// Lists the jobs and secrets of the revoked key and, with --adopt, re-signs them with the caller's key.
+// Runners wait a few seconds for that before they stop a run. Returns false if a listing failed.
+static bool collect_jobs(struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    const int secrets_status = collect_secrets(revoking);
+    const int jobs_status = job_view_each_local(&session->client, &session->trust, visit_job, revoking);
+    put_adopted(revoking);
+    return secrets_status == COMMAND_DONE && jobs_status == COMMAND_DONE;
 }
 
 // ---- output ----
@@ -291,7 +327,7 @@ static void print_revoked(const struct command_line *line, const struct revoking
                    "re-signs them all with your key, so they run again",
                    id.text);
     print_names("skipped", revoking->not_adopted,
-                ": already stopped by the key's reduced permissions, or made by a later version; `katydid "
+                ": already stopped by the key's reduced permissions, or for the reason above; `katydid "
                 "edit JOB` signs one again");
     if (!revoking->is_root)
         print_line(
@@ -322,15 +358,20 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
-    if (!revoking->is_root)
-        RETURN_IF_ERROR(collect_jobs(line, revoking));
+    if (!revoking->is_root && revoking->adopts)
+        RETURN_IF_ERROR(open_adopter(line, revoking));
     if (!revoking->is_revoked) {
         RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
         revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
         RETURN_IF_ERROR(session_put(session));
     }
+    const bool is_complete = revoking->is_root || collect_jobs(revoking);
     print_revoked(line, revoking);
-    return COMMAND_DONE;
+    if (is_complete)
+        return COMMAND_DONE;
+    print_notice("the key is revoked, but not all of its jobs and secrets could be listed%s",
+                 revoking->adopts ? "; repeat this command to adopt the rest" : "");
+    return revoking->adopts ? COMMAND_FAILED : COMMAND_DONE;
 }
 
 int key_revoke(const struct command_line *line)
