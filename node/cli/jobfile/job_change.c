@@ -83,7 +83,7 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->replaced = base->replaced;
     definition->replaced_count =
         definition_list_replaced(before, &base->id, stamp_wall_ms(stamp), base->replaced);
-    definition->schedule_version = before->schedule_version + !is_same;
+    definition->schedule_version = MIN_OF(before->schedule_version + !is_same, (uint64_t)INT64_MAX);
     definition->since = is_same ? before->since : stamp;
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;
 }
