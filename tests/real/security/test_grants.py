@@ -33,6 +33,16 @@ class Nodes(GrantCase):
         fleet.wait_until(lambda: len(mark.starts()) >= count + 3, 60, "the job runs")
         return {node for _, _, node, _ in mark.starts()}
 
+    def test_job_that_cannot_be_adopted_stops_neither_the_revocation_nor_the_others(self):
+        leaver = self.one.operator("leaver", "--namespace", "lab", "--namespace", "web", *fleet.USER)
+        heir = self.one.operator("heir", "--namespace", "web", *fleet.USER)
+        for job in ("lab/a", "web/b"):
+            self.one.add(job, "--operator", leaver, "--every", "1h", "--", "true")
+        answer = self.one.ask("--operator", heir, "key", "revoke", "leaver", "--adopt")
+        self.assertEqual((answer["jobs"], answer["not_adopted"]), (["web/b"], ["lab/a"]))
+        self.assertIn("revoked", self.one.ask("show", "lab/a")["problem"])
+        self.one.run("run", "web/b", "--wait")
+
     def test_adopt_widens(self):
         bob, mark = self.grant("bob", "--label", "site=lab", "--namespace", "lab", "--namespace", "old"), Mark(self.fleet.path("mark"))
         job = ["--every", "1s", "--spread", "all", *fleet.USER, "--shell", mark.line]
