@@ -371,8 +371,7 @@ static void handle_event(struct core *core, const struct event *event)
         read_result(core, event);
         return;
     case EVENT_DEADLINE:
-        jobs_compile_deferred(&core->ingest); // timers are checked after every event
-        return;
+        return; // nothing to do here, because timers are checked after every event
     case EVENT_STORED:
         handle_stored(core, event->is.stored.ticket);
         return;
@@ -507,6 +506,8 @@ void core_step(struct core *core, const struct event *event)
         handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);
     handle_event(core, event);
+    if (!core->self.effort.is_brief)
+        jobs_compile_deferred(&core->ingest);
     housekeeping_on_event(core, event);
     peer_input_serve(core);
     tick(core);
