@@ -98,6 +98,21 @@ bool client_open_again(const struct client *origin, struct client *ret_client)
     return true;
 }
 
+static bool wait_until(void *context, int socket)
+{
+    const uint64_t end_ms = *(const uint64_t *)context, now_ms = clock_now_ms();
+    return now_ms < end_ms &&
+           poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, (int)(end_ms - now_ms)) > 0;
+}
+
+bool client_open_until(const struct client *origin, uint64_t *end_ms, struct client *ret_client)
+{
+    const bool is_open = client_open_again(origin, ret_client);
+    ret_client->wait = wait_until;
+    ret_client->wait_context = end_ms;
+    return is_open;
+}
+
 void client_close(struct client *client)
 {
     static bool has_noticed; // a command may open several connections

@@ -48,6 +48,9 @@ int client_open(const struct command_line *line, struct client *ret_client);
 bool client_open_quietly(const char *directory, struct client *ret_client);
 // Like client_open_quietly(), for a second connection to the agent of `origin`.
 bool client_open_again(const struct client *origin, struct client *ret_client);
+// Like client_open_again(), but requests fail from the monotonic time *end_ms on, which must outlive the
+// client.
+bool client_open_until(const struct client *origin, uint64_t *end_ms, struct client *ret_client);
 // Connects to the Unix socket `name` in `directory`. Returns 0 or -errno and prints nothing.
 int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
 void client_close(struct client *client); // safe on a zeroed struct

@@ -33,6 +33,16 @@ class Nodes(GrantCase):
         fleet.wait_until(lambda: len(mark.starts()) >= count + 3, 60, "the job runs")
         return {node for _, _, node, _ in mark.starts()}
 
+    def test_adoption_interrupts_nothing(self):
+        leaver = self.one.operator("leaver", "--namespace", "main", *fleet.USER)
+        self.one.add("service", "--operator", leaver, "--node", "prod", "--restart", "always", "--", "sleep", "600")
+        self.one.add("beat", "--operator", leaver, "--node", "prod", "--every", "1s", "--", "true")
+        self.wait_outcome("beat", "ok")
+        self.one.run("key", "revoke", "leaver", "--adopt")
+        count = len(self.one.ended("beat", "ok"))
+        fleet.wait_until(lambda: len(self.one.ended("beat", "ok")) > count, 60, "the adopted job runs")
+        self.assertEqual(self.one.ended("beat", "denied") + self.one.ended("service"), [])
+
     def test_job_that_cannot_be_adopted_stops_neither_the_revocation_nor_the_others(self):
         leaver = self.one.operator("leaver", "--namespace", "lab", "--namespace", "web", *fleet.USER)
         heir = self.one.operator("heir", "--namespace", "web", *fleet.USER)

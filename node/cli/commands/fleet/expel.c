@@ -1,6 +1,5 @@
 // the `expel` command: permanently removes a node from the fleet, which revokes its key and frees its name.
 // Then reports where its jobs moved.
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -67,24 +66,14 @@ static int track_job(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static bool wait_until(void *context, int socket)
-{
-    const uint64_t end_ms = *(const uint64_t *)context, now_ms = clock_now_ms();
-    return now_ms < end_ms &&
-           poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, (int)(end_ms - now_ms)) > 0;
-}
-
 // Notes the jobs that the node owns, which cannot be found out after its expulsion. Uses a connection of its
 // own and gives up after LISTING_MS, so that no job can hold the expulsion up. Returns false if it gave up.
 static bool list_jobs_briefly(struct session *session, struct expelling *expelling)
 {
     CLEANUP(client_close) struct client client = {0};
     uint64_t end_ms = clock_now_ms() + LISTING_MS;
-    if (!client_open_again(&session->client, &client))
-        return false;
-    client.wait = wait_until;
-    client.wait_context = &end_ms;
-    return job_view_each_local(&client, &session->trust, track_job, expelling) == COMMAND_DONE;
+    return client_open_until(&session->client, &end_ms, &client) &&
+           job_view_each_local(&client, &session->trust, track_job, expelling) == COMMAND_DONE;
 }
 
 static bool is_reassigned(const struct expelling *expelling)

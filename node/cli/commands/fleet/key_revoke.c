@@ -1,4 +1,4 @@
-// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, then re-signs that operator's
+// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, also re-signs that operator's
 // jobs with the caller's key.
 #include <stdlib.h>
 #include <string.h>
@@ -101,6 +101,13 @@ int key_sign_kept(struct session *session, struct key_root *root, const struct p
 
 // ---- selecting the key ----
 
+enum { ADOPTION_MS = 10000 }; // longest delay of the revocation for the sake of --adopt
+
+struct adoption { // where the report names what a record adopts
+    json_t *names;
+    size_t index;
+};
+
 struct revoking {
     struct session session;
     struct key_root root;
@@ -115,6 +122,9 @@ struct revoking {
     json_t *secrets;     // names of the secrets whose current record this key signed
     json_t *rotate;      // names of the secrets that the key could read
     struct revocation revocation;
+    struct adoption *adoptions; // owned; one for each record of the session
+    size_t adoption_count, adoption_capacity;
+    size_t put_count; // adoptions that the agent has accepted or refused
 };
 
 #define ROOT_NAME "root-key"
@@ -166,6 +176,14 @@ static int select_key(const struct command_line *line, struct revoking *revoking
 
 // ---- the operator's jobs ----
 
+// Returns the buffer for a record that adopts the job or secret at `index` of `names`.
+static struct buffer *add_adoption(struct revoking *revoking, json_t *names, size_t index)
+{
+    *APPEND(revoking->adoptions, revoking->adoption_count, revoking->adoption_capacity) =
+        (struct adoption){names, index};
+    return session_add(&revoking->session);
+}
+
 static int adopt(struct revoking *revoking, const struct job_view *view)
 {
     struct signer *signer = &revoking->session.signer;
@@ -180,7 +198,8 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     if (fault.packed[0])
         return print_failure("%s is not adopted: %s", name_short_job(view->job),
                              reason_text(fault.packed).text);
-    sign_definition(signer, &definition, session_add(&revoking->session));
+    sign_definition(signer, &definition,
+                    add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)));
     return COMMAND_DONE;
 }
 
@@ -237,7 +256,8 @@ static int collect_secrets(struct revoking *revoking)
             continue;
         secret.version++;
         secret.stamp = sign_stamp(&session->signer);
-        sign_secret(&session->signer, &secret, session_add(session));
+        sign_secret(&session->signer, &secret,
+                    add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1));
     }
     return COMMAND_DONE;
 }
@@ -252,36 +272,70 @@ static int open_adopter(const struct command_line *line, struct revoking *revoki
     return COMMAND_DONE;
 }
 
-// Submits the session's records: one for each name in `secrets`, then one for each in `jobs`. If the agent
-// refuses any, submits them one by one, and moves the names of the refused ones to `not_adopted`.
+// Submits `count` of the session's records, from index `first`. Submitting one twice does no harm.
+static bool put_records(struct session *session, size_t first, size_t count)
+{
+    AUTO_FREE struct bytes *records = base_alloc(count, sizeof *records);
+    for (size_t i = 0; i < count; i++)
+        records[i] = buffer_view(&session->records[first + i]);
+    return sign_put(&session->client, records, count) == COMMAND_DONE;
+}
+
+// Submits the adopting records that the agent has not confirmed. If it refuses any, submits them one by one,
+// and moves the names of the refused ones to `not_adopted`.
 static void put_adopted(struct revoking *revoking)
 {
     struct session *session = &revoking->session;
-    const size_t secret_count = json_array_size(revoking->secrets);
-    AUTO_FREE struct bytes *records = base_alloc(session->record_count, sizeof *records);
-    for (size_t i = 0; i < session->record_count; i++)
-        records[i] = buffer_view(&session->records[i]);
-    if (sign_put(&session->client, records, session->record_count) == COMMAND_DONE)
-        return;
-    for (size_t i = session->record_count; i-- > 0;) {
-        json_t *names = i < secret_count ? revoking->secrets : revoking->jobs;
-        const size_t at = i < secret_count ? i : i - secret_count;
-        if (sign_put(&session->client, &records[i], 1) == COMMAND_DONE)
+    const bool is_put =
+        put_records(session, revoking->put_count, revoking->adoption_count - revoking->put_count);
+    for (size_t i = revoking->adoption_count; !is_put && i-- > revoking->put_count;) {
+        const struct adoption *adoption = &revoking->adoptions[i];
+        if (put_records(session, i, 1))
             continue;
-        json_array_append(revoking->not_adopted, json_array_get(names, at));
-        json_array_remove(names, at);
+        json_array_append(revoking->not_adopted, json_array_get(adoption->names, adoption->index));
+        json_array_remove(adoption->names, adoption->index);
     }
+    revoking->put_count = revoking->adoption_count;
 }
 
-// Lists the jobs and secrets of the revoked key and, with --adopt, re-signs them with the caller's key.
-// Runners wait a few seconds for that before they stop a run. Returns false if a listing failed.
+// Lists the key's jobs and secrets and, with --adopt, signs the records that adopt them. Returns false if a
+// listing failed.
 static bool collect_jobs(struct revoking *revoking)
 {
     struct session *session = &revoking->session;
+    json_array_clear(revoking->not_adopted);
+    json_array_clear(revoking->rotate);
     const int secrets_status = collect_secrets(revoking);
     const int jobs_status = job_view_each_local(&session->client, &session->trust, visit_job, revoking);
-    put_adopted(revoking);
     return secrets_status == COMMAND_DONE && jobs_status == COMMAND_DONE;
+}
+
+// Adopts before the revocation, so that the jobs keep running throughout. Uses a connection of its own and
+// gives up after ADOPTION_MS, so that no job can hold the revocation up. Returns false if a listing failed.
+static bool adopt_briefly(struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    const struct client original = session->client;
+    uint64_t end_ms = clock_now_ms() + ADOPTION_MS;
+    const bool is_listed = client_open_until(&original, &end_ms, &session->client) && collect_jobs(revoking);
+    if (is_listed && put_records(session, 0, revoking->adoption_count))
+        revoking->put_count = revoking->adoption_count;
+    client_close(&session->client);
+    session->client = original;
+    return is_listed;
+}
+
+// Submits the revocation by itself, whatever adopting records the session holds.
+static int put_revocation(struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    const size_t first = session->record_count;
+    RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
+    revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
+    const bool is_put = put_records(session, first, session->record_count - first);
+    while (session->record_count > first)
+        buffer_deinit(&session->records[--session->record_count]);
+    return is_put ? COMMAND_DONE : COMMAND_FAILED;
 }
 
 // ---- output ----
@@ -358,14 +412,18 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
-    if (!revoking->is_root && revoking->adopts)
+    bool is_complete = revoking->is_root; // a root key signs no jobs
+    if (!is_complete && revoking->adopts) {
         RETURN_IF_ERROR(open_adopter(line, revoking));
-    if (!revoking->is_revoked) {
-        RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
-        revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
-        RETURN_IF_ERROR(session_put(session));
+        is_complete = adopt_briefly(revoking);
     }
-    const bool is_complete = revoking->is_root || collect_jobs(revoking);
+    if (!revoking->is_revoked)
+        RETURN_IF_ERROR(put_revocation(revoking));
+    put_adopted(revoking);
+    if (!is_complete) {
+        is_complete = collect_jobs(revoking);
+        put_adopted(revoking);
+    }
     print_revoked(line, revoking);
     if (is_complete)
         return COMMAND_DONE;
@@ -388,6 +446,7 @@ int key_revoke(const struct command_line *line)
     json_decref(revoking.rotate);
     json_decref(revoking.revocation.nodes);
     free(revoking.revocation.keep);
+    free(revoking.adoptions);
     key_root_close(&revoking.root);
     session_close(&revoking.session);
     return status;
