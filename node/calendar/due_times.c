@@ -115,7 +115,7 @@ uint64_t due_compile_steps(const struct definition *definition)
     for (size_t i = 0; i < definition->trigger_count; i++)
         if (definition->triggers[i].expression)
             size += strlen(definition->triggers[i].expression);
-    return size / STEP_TEXT_SIZE;
+    return (size + STEP_TEXT_SIZE - 1) / STEP_TEXT_SIZE;
 }
 
 bool due_search_trigger(const struct due *due, const struct trigger *trigger, int64_t after_ms,
