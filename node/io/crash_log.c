@@ -14,8 +14,8 @@
 #include "node/os/file.h"
 
 enum {
-    ENTRY_COUNT_MAX = 1024, // older crashes are forgotten
-    TICK_NS = 500 * 1000 * 1000,
+    ENTRY_COUNT_MAX = 1024,      // older crashes are forgotten
+    TICK_NS = 100 * 1000 * 1000, // two must fit into the watchdog's 5 s, even with 5% of a CPU
     STACK_SIZE = 64 * 1024,
 };
 

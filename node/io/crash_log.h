@@ -1,9 +1,9 @@
 // crash_log.h - saves the record on which the network process dies, for core/state/quarantine.h.
 //
 // A signal handler writes the core's mark to DIR/net/crashes if the event loop faults or aborts. The runner's
-// watchdog sends SIGKILL, which has no handler, so the mark is also written once the loop has spent 0.5 to 1
-// s of CPU time on one record, and erased when that work ends. Nothing is written otherwise: a signal from
-// outside, a stopped process, a lack of memory or a power cut blames no record.
+// watchdog sends SIGKILL, which has no handler, so the mark is also written once the loop has spent 0.1 to
+// 0.2 s of CPU time on one record, and erased when that work ends. Nothing is written otherwise: a signal
+// from outside, a stopped process, a lack of memory or a power cut blames no record.
 //
 // The file is an array of entries. It ends with an empty one, so that a full disk has room for the next
 // crash. The checksum of an entry covers the version of katydid, so another version starts with no crashes.
