@@ -33,7 +33,7 @@ class Nodes(GrantCase):
         fleet.wait_until(lambda: len(mark.starts()) >= count + 3, 60, "the job runs")
         return {node for _, _, node, _ in mark.starts()}
 
-    def test_adoption_interrupts_nothing(self):
+    def test_adoption_denies_no_run(self):
         leaver = self.one.operator("leaver", "--namespace", "main", *fleet.USER)
         self.one.add("service", "--operator", leaver, "--node", "prod", "--restart", "always", "--", "sleep", "600")
         self.one.add("beat", "--operator", leaver, "--node", "prod", "--every", "1s", "--", "true")
@@ -41,7 +41,9 @@ class Nodes(GrantCase):
         self.one.run("key", "revoke", "leaver", "--adopt")
         count = len(self.one.ended("beat", "ok"))
         fleet.wait_until(lambda: len(self.one.ended("beat", "ok")) > count, 60, "the adopted job runs")
-        self.assertEqual(self.one.ended("beat", "denied") + self.one.ended("service"), [])
+        self.assertEqual(self.one.ended("beat", "denied"), [])
+        # Like any new version, the adopted one restarts a service.
+        self.assertLessEqual({run["reason_code"] for run in self.one.ended("service")}, {"service_edited"})
 
     def test_job_that_cannot_be_adopted_stops_neither_the_revocation_nor_the_others(self):
         leaver = self.one.operator("leaver", "--namespace", "lab", "--namespace", "web", *fleet.USER)
