@@ -117,25 +117,26 @@ static void claim_interval(struct schedule *schedule, struct job *job, struct tr
 {
     struct ledger_claim fields = {.count = 1};
     int64_t *due_ms = &fields.occurrence.due_ms;
-    if (!fixed_delay_due_ms(schedule->jobs, job, state, due_ms) ||
-        schedule_claim_time_ms(schedule, job, state) > schedule->self->wall_ms)
-        return;
-    int64_t end_ms = blackout_event_end_ms(state, *due_ms);
-    if (end_ms)
-        skip_interval(schedule, job, state, *due_ms, end_ms);
-    else
-        claim_block(schedule, job, state, &fields);
+    const int64_t wall_ms = schedule->self->wall_ms;
+    const struct due *limits = state->blackout ? state->blackout->limits : NULL;
+    const uint64_t limit = limits ? due_search_limit(limits) : 0;
+    while (fixed_delay_due_ms(schedule->jobs, job, state, due_ms) &&
+           schedule_claim_time_ms(schedule, job, state) <= wall_ms) {
+        const int64_t end_ms = blackout_event_end_ms(state, *due_ms);
+        if (!end_ms) {
+            claim_block(schedule, job, state, &fields);
+            return;
+        }
+        // Once the work budget is used up, the blackouts count as having lasted until now.
+        skip_interval(schedule, job, state, *due_ms, due_may_search(limits, limit) ? end_ms : wall_ms);
+    }
 }
 
 static void claim_trigger(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     int64_t due_ms;
-    if (fixed_delay_is(state)) {
+    if (fixed_delay_is(state))
         claim_interval(schedule, job, state);
-        // Call it a second time, because the first call may only have skipped past a blackout without
-        // claiming a run.
-        claim_interval(schedule, job, state);
-    }
     if (!state->compiled)
         return;
     local_due_rewind(state);

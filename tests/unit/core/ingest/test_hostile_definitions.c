@@ -3,7 +3,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/job/start_time_jitter.h"
-#include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/schedule.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
@@ -133,10 +133,14 @@ static void decades_of_short_blackouts_are_caught_up_within_the_budget(void **st
 {
     (void)state;
     static const struct definition_blackout often = {.expression = "*/2 * * * * *", .length_ms = 1000};
-    for (size_t seconds = 1; seconds <= 2; seconds++) { // every other due time is in a blackout, or each one
-        const struct definition_trigger every = {.kind = DEFINITION_EVERY, .period_ms = seconds * 1000};
-        struct definition definition = numbered(seconds);
-        definition.triggers = &every;
+    static const struct definition_trigger triggers[] = {
+        {.kind = DEFINITION_EVERY, .period_ms = 1000}, // every other due time is in a blackout
+        {.kind = DEFINITION_EVERY, .period_ms = 2000},
+        {.kind = DEFINITION_EVERY, .period_ms = 2000, .from_end = true},
+        {.kind = DEFINITION_CRON, .expression = "*/4 * * * * *"}};
+    for (size_t i = 0; i < COUNT_OF(triggers); i++) {
+        struct definition definition = numbered(i);
+        definition.triggers = &triggers[i];
         definition.blackouts = &often;
         definition.blackout_count = 1;
         definition.since = 1;
@@ -144,7 +148,7 @@ static void decades_of_short_blackouts_are_caught_up_within_the_budget(void **st
         struct job *job = receive(&definition);
         job->ownership.role = OWNER_STATE_OWNER;
         job->ownership.epoch = (struct ledger_epoch){1, core->self.id};
-        misfire_apply(&core->schedule, job, &job->triggers[0]);
+        schedule_wake(&core->schedule, job);
         assert_in_range(core->self.effort.calendar_steps, 1, 4 * DUE_SEARCH_STEPS);
         assert_true(job->triggers[0].cursor.decided_ms > SUPPORT_WALL_MS - 60000);
     }
