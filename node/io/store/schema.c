@@ -11,7 +11,7 @@ static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
 
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 
-enum { VERSION = 12 };
+enum { FIRST_VERSION = 12 }; // that of katydid 1.0.0
 
 #define LEDGER_KEY SCHEMA_INDEX_KEY("row", "id")
 #define RUN_KEY    SCHEMA_INDEX_KEY("ledger", "run")
@@ -76,29 +76,38 @@ static const char TABLES[] =
     "CREATE INDEX event_log_job ON event_log (job, stamp);"
     "CREATE INDEX event_log_stamp ON event_log (stamp);";
 
+// Step i leads to version FIRST_VERSION + i. Append only: a released step never changes.
+static const char *const STEPS[] = {
+    TABLES,
+};
+
 size_t schema_version(void)
 {
-    return VERSION;
+    return FIRST_VERSION + COUNT_OF(STEPS) - 1;
 }
 
-static int create_tables(struct database *database)
+bool schema_can_migrate(int64_t version)
+{
+    return version >= FIRST_VERSION && version <= (int64_t)schema_version();
+}
+
+static int step_to(struct database *database, int64_t version)
 {
     char pragma[64];
-    snprintf(pragma, sizeof pragma, "PRAGMA user_version = %d", VERSION);
+    snprintf(pragma, sizeof pragma, "PRAGMA user_version = %d", (int)version);
     int outcome = database_begin(database);
-    if (outcome)
-        return outcome;
-    outcome = database_execute(database, TABLES);
     if (!outcome)
-        outcome = database_execute(database, pragma);
-    return database_end(database, outcome);
+        outcome = database_execute(database, STEPS[version - FIRST_VERSION]);
+    return database_end(database, outcome ? outcome : database_execute(database, pragma));
 }
 
 int schema_prepare(struct database *database)
 {
     int64_t version = 0;
     int outcome = database_number(database, "PRAGMA user_version", NULL, &version);
-    if (outcome || version == VERSION)
-        return outcome;
-    return version == 0 ? create_tables(database) : STORE_OTHER_VERSION;
+    if (version && !schema_can_migrate(version))
+        return STORE_OTHER_VERSION;
+    for (int64_t next = version ? version + 1 : FIRST_VERSION; !outcome && schema_can_migrate(next); next++)
+        outcome = step_to(database, next);
+    return outcome;
 }

@@ -1,7 +1,11 @@
 // schema.h - the database schema.
 //
-// PRAGMA user_version holds the schema version. A database with another version is rejected and left
-// unchanged.
+// PRAGMA user_version holds the schema version. A new or older database goes through the migration steps in
+// schema.c. Each step is one transaction that also sets the version, so a crash repeats it from its start.
+// A database of an unknown version is rejected and left unchanged.
+//
+// A redo log that an older version left is applied after the last step, by this version's row_writer.h. A
+// step must therefore keep `state.salt`, and redo_entry.h must go on decoding the entries of older versions.
 //
 // The tables hold:
 //     record      signed authority, node, job and custom-event records
@@ -52,9 +56,10 @@
 struct database;
 
 size_t schema_version(void);
+bool schema_can_migrate(int64_t version); // true for the current version and the released ones before it
 
-// Creates the tables in an empty database, or checks the version of an existing one. Returns 0,
-// STORE_OTHER_VERSION or an error of database_run.
+// Migrates an empty or older database to the current version. Returns 0, STORE_OTHER_VERSION or an error of
+// database_run.
 int schema_prepare(struct database *database) WARN_UNUSED;
 
 // Selects the ids of the stored run requests and events.

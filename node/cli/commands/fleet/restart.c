@@ -70,7 +70,7 @@ static int choose_format(const struct restart *restart)
 static int check_versions(const struct restart *restart)
 {
     const char *build = restart->offer.words[HOT_UPGRADE_BUILD];
-    if (offered(restart, HOT_UPGRADE_STORE) != (int)schema_version())
+    if (!schema_can_migrate(offered(restart, HOT_UPGRADE_STORE)))
         return print_failure(
             "the agent (%s) uses a database format that this program (%s) cannot read; " UNCHANGED
             ": keep using %s, or run `join --new-identity` with this version",
