@@ -6,6 +6,7 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -232,7 +233,7 @@ static void check_loaded(struct daemon *daemon, const struct event *event)
         start_serving(daemon);
         return;
     }
-    explain_store(STORE_CORRUPT);
+    explain_store(STORE_FAILED);
     stop(daemon, CHILD_STATUS_REFUSED);
 }
 
@@ -252,6 +253,11 @@ static void on_store_ready(uv_poll_t *poll, int status, int events)
     (void)status;
     (void)events;
     for (int i = 0; i < STORE_BATCH_COUNT && !daemon->is_stopping && store_next(daemon->store, &event); i++) {
+        if (event.kind == EVENT_STORAGE && store_needs_repair(daemon->store)) {
+            explain_store(STORE_CORRUPT);
+            stop(daemon, CHILD_STATUS_FAILED);
+            return;
+        }
         feed_event(&daemon->feed, &event);
         check_loaded(daemon, &event);
         event = (struct event){0};
@@ -429,21 +435,36 @@ static void boot(struct daemon *daemon, uint64_t generation)
     sodium_memzero(&event, sizeof event);
 }
 
+// Sends heartbeats before the event loop runs, so that the runner's watchdog lets a long repair finish.
+static void beat_while_opening(void)
+{
+    static uint64_t due_ms;
+    CLEANUP(buffer_deinit) struct buffer frame = {0};
+    const uint64_t now_ms = clock_now_ms();
+    if (now_ms < due_ms)
+        return;
+    if (due_ms) {
+        frame_encode(&(struct frame){.kind = FRAME_HEARTBEAT, .is_idle = true}, &frame);
+        (void)send(CHILD_RUNNER_FD, frame.data, frame.size, MSG_DONTWAIT);
+    }
+    due_ms = now_ms + RUNNER_PEER_BEAT_MS;
+}
+
 // Opens the database. Returns 0, or the status with which this process should exit. That status tells the
-// runner to restart the process only if the disk is full, because other errors need an operator.
+// runner to restart the process only after a full disk or damage, because other errors need an operator.
 static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     uint32_t random_bits;
     clock_entropy(&random_bits, sizeof random_bits);
-    int outcome =
-        store_open(store_name, &(struct store_options){.size_max_bytes = daemon->options.store_size_bytes},
-                   &daemon->store);
+    const struct store_options options = {.size_max_bytes = daemon->options.store_size_bytes,
+                                          .on_progress = beat_while_opening};
+    int outcome = store_open(store_name, &options, &daemon->store);
     if (!outcome)
         outcome = store_next_generation(daemon->store, random_bits, ret_generation);
     if (!outcome)
         return 0;
     explain_store(outcome);
-    return outcome == STORE_FULL ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
+    return outcome == STORE_FULL || outcome == STORE_CORRUPT ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
 }
 
 static bool load_keys(struct agent_keys *ret_keys)

@@ -95,6 +95,7 @@ static int make_store(const struct agent_dir *dir, const struct node_setup_recor
     if (snprintf(path, sizeof path, "%s/runner/" STORE_FILE, dir->path) >= (int)sizeof path)
         return -ENAMETOOLONG;
     unlinkat(dir->runner, STORE_FILE, 0); // remove any database left by an earlier attempt
+    unlinkat(dir->runner, STORE_MIRROR_FILE, 0);
     int outcome = store_open(path, &(struct store_options){0}, &store);
     if (!outcome)
         outcome = store_write_now(store, records->writes, records->count);
@@ -150,7 +151,13 @@ static int save_store(const struct agent_dir *dir, const struct node_setup_recor
     int error = make_store(dir, records);
     if (!error)
         error = rename_old_store(dir->net);
-    return error ? error : move_to_net(dir, STORE_FILE);
+    if (error)
+        return error;
+    unlinkat(dir->net, STORE_FILE STORE_REPAIR_SUFFIX, 0);
+    unlinkat(dir->net, STORE_FILE STORE_READY_SUFFIX, 0);
+    unlinkat(dir->net, STORE_MIRROR_FILE, 0);
+    (void)move_to_net(dir, STORE_MIRROR_FILE); // the agent writes a missing one
+    return move_to_net(dir, STORE_FILE);
 }
 
 // Writes a file into net/. The network process controls that directory, so an existing entry of the same name
@@ -168,8 +175,10 @@ int node_setup_save(const struct agent_dir *dir, const struct node_setup *setup)
         error = save_file(dir, SEEDS, setup->seeds);
     if (!error)
         error = save_store(dir, setup->records);
-    if (!error && (error = verified_create(dir->runner, &setup->runner)))
+    if (!error && (error = verified_create(dir->runner, &setup->runner))) {
         unlinkat(dir->net, STORE_FILE, 0);
+        unlinkat(dir->net, STORE_MIRROR_FILE, 0);
+    }
     if (error) {
         unlinkat(dir->net, SEEDS, 0);
         return print_failure("%s: %s%s", dir->path, strerror(-error),

@@ -1,8 +1,10 @@
 #include "node/io/store/commit_batches.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/repair.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 
@@ -34,8 +36,10 @@ static void discard_all(struct commit *commit, struct request_list *writes)
     request_drop_all(writes);
 }
 
-void commit_fail(struct commit *commit)
+void commit_fail(struct commit *commit, int outcome)
 {
+    if (outcome == STORE_CORRUPT && repair_request(commit->database))
+        atomic_store(&commit->needs_repair, true);
     set_state(commit, EVENT_STORAGE_FAILED);
     discard_all(commit, &commit->waiting);
 }
@@ -62,6 +66,12 @@ static int end_batch(struct commit *commit, int outcome)
     return transaction_end(&commit->transaction, outcome, may_defer);
 }
 
+int commit_write(struct commit *commit, const struct effect_write *write)
+{
+    const int outcome = mirror_add(&commit->mirror, commit->database, write);
+    return outcome ? outcome : transaction_write(&commit->transaction, write);
+}
+
 static int perform_all(struct commit *commit, const struct request_list *writes)
 {
     const struct request *request = writes->first;
@@ -72,10 +82,9 @@ static int perform_all(struct commit *commit, const struct request_list *writes)
     int outcome = transaction_begin(&commit->transaction);
     for (; request && !outcome; request = request->next)
         if (!request->is_refused)
-            outcome = request->write.kind == EFFECT_WRITE_RETAIN
-                          ? plan_retention(commit, &request->write)
-                          : transaction_write(&commit->transaction, &request->write);
-    return end_batch(commit, outcome);
+            outcome = request->write.kind == EFFECT_WRITE_RETAIN ? plan_retention(commit, &request->write)
+                                                                 : commit_write(commit, &request->write);
+    return mirror_end(&commit->mirror, commit->database, end_batch(commit, outcome));
 }
 
 static void count_writes(struct commit *commit, struct request_list *writes)
@@ -143,13 +152,22 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
                                       .needed_bytes =
                                           reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
     int outcome;
-    sqlite3_stmt *statement =
-        database_prepare(commit->database, "SELECT dropped, dropped_at FROM state", NULL);
+    sqlite3_stmt *statement = database_prepare(
+        commit->database, "SELECT dropped, dropped_at, repaired_at, lost_at, lost_jobs FROM state", NULL);
     while (database_next(commit->database, statement, &outcome)) {
         space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
         space.dropped_ms = sqlite3_column_int64(statement, 1);
+        space.repaired_ms = sqlite3_column_int64(statement, 2);
+        space.lost_ms = sqlite3_column_int64(statement, 3);
+        const char *jobs = (const char *)sqlite3_column_text(statement, 4);
+        space.may_lack_jobs = jobs != NULL;
+        if (jobs &&
+            snprintf(space.lost_jobs, sizeof space.lost_jobs, "%s", jobs) >= (int)sizeof space.lost_jobs)
+            memcpy(space.lost_jobs + sizeof space.lost_jobs - sizeof "...", "...", sizeof "...");
     }
-    if (space.size_max_bytes != commit->space.size_max_bytes ||
+    space.is_unprotected = commit->mirror.is_stale || !database_has_checksums(commit->database);
+    if (space.is_unprotected != commit->space.is_unprotected ||
+        space.size_max_bytes != commit->space.size_max_bytes ||
         space.dropped_count != commit->space.dropped_count)
         reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
     commit->space = space;
@@ -229,7 +247,7 @@ static void enter_full(struct commit *commit)
     set_state(commit, EVENT_STORAGE_FULL);
     int outcome = is_new ? database_checkpoint(commit->database, true) : 0;
     if (outcome && outcome != STORE_FULL)
-        commit_fail(commit);
+        commit_fail(commit, outcome);
 }
 
 static void check(struct commit *commit, int outcome)
@@ -237,7 +255,7 @@ static void check(struct commit *commit, int outcome)
     if (outcome == STORE_FULL)
         enter_full(commit);
     else if (outcome)
-        commit_fail(commit);
+        commit_fail(commit, outcome);
 }
 
 // On a full disk, moves the writes to the waiting list. Optional writes are refused: their content is freed,
@@ -267,7 +285,7 @@ static int allocate_files(struct commit *commit)
 {
     if (!reserve_file_make(commit->directory, commit->budget.store_reserve_bytes))
         return STORE_FULL;
-    return redo_log_allocate(&commit->transaction.log, commit->budget.redo_log_bytes);
+    return transaction_allocate_log(&commit->transaction, commit->budget.redo_log_bytes);
 }
 
 static void retry(struct commit *commit)
@@ -299,13 +317,36 @@ uint64_t commit_deadline_ms(const struct commit *commit)
 {
     if (commit->state == EVENT_STORAGE_FULL)
         return clock_now_ms() + COMMIT_RETRY_MS;
-    return commit->state == EVENT_STORAGE_OK ? transaction_deadline_ms(&commit->transaction) : UINT64_MAX;
+    return commit->state == EVENT_STORAGE_OK
+               ? MIN_OF(transaction_deadline_ms(&commit->transaction), commit->scrub_ms)
+               : UINT64_MAX;
+}
+
+static void plan_scrub(struct commit *commit)
+{
+    commit->scrub_ms =
+        clock_now_ms() + (commit->database->is_scrubbed ? COMMIT_SCRUB_MS : COMMIT_FIRST_SCRUB_MS);
+}
+
+// Looks for damage in pages that no query reads, and brings a stale mirror up to date.
+static int scrub(struct commit *commit)
+{
+    int outcome = database_scrub(commit->database, COMMIT_SCRUB_PAGE_COUNT);
+    plan_scrub(commit);
+    if (outcome || !commit->mirror.is_stale || !commit->database->is_scrubbed)
+        return outcome;
+    outcome = transaction_restore(&commit->transaction);
+    if (!outcome)
+        outcome = mirror_rewrite(&commit->mirror, commit->database);
+    return outcome ? outcome : report_space(commit, commit->space.size_max_bytes);
 }
 
 void commit_tick(struct commit *commit)
 {
     if (commit->state == EVENT_STORAGE_FULL) {
         retry(commit);
+    } else if (commit->state == EVENT_STORAGE_OK && clock_now_ms() >= commit->scrub_ms) {
+        check(commit, scrub(commit));
     } else if (clock_now_ms() >= commit_deadline_ms(commit)) {
         int outcome = transaction_commit(&commit->transaction);
         check(commit, outcome ? outcome : limit_wal(commit));
@@ -314,6 +355,7 @@ void commit_tick(struct commit *commit)
 
 void commit_start(struct commit *commit)
 {
+    plan_scrub(commit);
     int outcome = transaction_restore(&commit->transaction);
     if (!outcome)
         outcome = report_space(commit, size_limit_bytes(commit));
@@ -355,6 +397,7 @@ void commit_deinit(struct commit *commit)
     if (commit->state != EVENT_STORAGE_FAILED)
         (void)!transaction_commit(&commit->transaction); // after a failure, the redo log still has the writes
     transaction_close(&commit->transaction);
+    mirror_close(&commit->mirror);
     request_drop_all(&commit->waiting);
     free(commit->tasks);
 }

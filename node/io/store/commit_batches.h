@@ -9,6 +9,7 @@
 #define NODE_IO_STORE_COMMIT_BATCHES_H
 
 #include "node/io/store/prune_storage.h"
+#include "node/io/store/record_mirror.h"
 #include "node/io/store/reply_queue.h"
 #include "node/io/store/request_copy.h"
 #include "node/io/store/transaction.h"
@@ -19,6 +20,10 @@ enum {
     // Number of writes between calls of prune_sweep, which enforces the database size limit
     COMMIT_SWEEP_COUNT = 2048,
     COMMIT_SWEEP_PART = 8, // prune_sweep also runs once 1/8 of the database size limit has been written
+    // The scrub reads the database at 2.5 MiB/s after a start, and from then on at 360 MiB a day.
+    COMMIT_SCRUB_PAGE_COUNT = 256,
+    COMMIT_FIRST_SCRUB_MS = 100,
+    COMMIT_SCRUB_MS = 60 * 1000,
 };
 
 struct commit {
@@ -26,6 +31,8 @@ struct commit {
     struct reply_queue *replies;
     int directory; // borrowed; directory of the reserve file
     struct transaction transaction;
+    struct mirror mirror;
+    uint64_t scrub_ms; // monotonic time of the next step of the scrub
     struct disk_budget budget;
     enum event_storage state;
     // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space
@@ -37,6 +44,7 @@ struct commit {
     uint64_t unswept_bytes;         // total size of the writes since the last prune_sweep
     struct event_store_space space; // as last reported to the core
     _Atomic uint64_t pending_bytes;
+    _Atomic bool needs_repair;
 };
 
 // Creates the redo log and the reserve file, whose space is released when the disk fills up. If that fails,
@@ -46,9 +54,13 @@ void commit_start(struct commit *commit);
 void commit_batch(struct commit *commit, struct request_list *writes);
 // Returns the monotonic time at which commit_tick has work to do, or UINT64_MAX.
 uint64_t commit_deadline_ms(const struct commit *commit);
-// Commits the transaction if that is due. On a full disk, retries the waiting writes and checks for space.
+// Commits the transaction or scrubs if that is due. On a full disk, retries the waiting writes and checks for
+// space.
 void commit_tick(struct commit *commit);
-void commit_fail(struct commit *commit); // Stops all further writes, because the database is unusable.
+// Performs one write of a batch, which must end with transaction_end and mirror_end.
+int commit_write(struct commit *commit, const struct effect_write *write) WARN_UNUSED;
+// Stops all further writes because of `outcome`. If that is STORE_CORRUPT, requests a repair.
+void commit_fail(struct commit *commit, int outcome);
 // Deletes old data (prune_sweep) if enough has been written since that was last done.
 void commit_sweep(struct commit *commit);
 // Performs one step of history pruning.

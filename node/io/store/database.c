@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/block_checksum.h"
+#include "node/io/store/checksum_vfs.h"
 #include "node/io/store/schema.h"
 
 enum {
@@ -13,6 +15,7 @@ enum {
     LOOKASIDE_SLOT_COUNT = 16,
     // A cached statement is freed after this many calls of database_trim without being used
     UNUSED_COUNT_MAX = 20,
+    PROGRESS_STEP_COUNT = 10000, // instructions of a long statement between two reports of progress
 };
 
 int database_outcome(struct database *database, int result)
@@ -53,53 +56,48 @@ static int on_wal_commit(void *context, sqlite3 *connection, const char *name, i
     return SQLITE_OK;
 }
 
-// Configures the connection. Exclusive locking must precede any read, so that the WAL index is in process
-// memory and not a shared file. Page size and vacuum mode are set only on a new file, because setting them
+// Page size and vacuum mode are set only on a new file, because setting them
 // writes and would fail on a full disk. Changed pages spill to the WAL only far beyond the size of a
 // transaction that stays open (transaction.h), so that neither a query nor a recovery needs disk space.
-static int set_up(struct database *database)
+int database_configure(struct database *database, enum database_journal journal)
 {
     char text[512];
     int64_t pages = 0;
-    int outcome = database_execute(
-        database, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;"
-                  "PRAGMA mmap_size = 0; PRAGMA cache_size = -1152; PRAGMA cache_spill = 2000;"
-                  "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
+    int outcome = database_execute(database, "PRAGMA cache_size = -1152; PRAGMA cache_spill = 2000");
     if (!outcome)
         outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome && !pages) {
-        snprintf(text, sizeof text, "PRAGMA page_size = %d; PRAGMA auto_vacuum = INCREMENTAL",
-                 DATABASE_PAGE_SIZE);
+        int reserved = BLOCK_CHECKSUM_SIZE;
+        snprintf(text, sizeof text, "PRAGMA page_size = %d", DATABASE_PAGE_SIZE);
         outcome = database_execute(database, text);
+        sqlite3_file_control(database->connection, NULL, SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+        if (!outcome)
+            outcome = database_execute(database, "PRAGMA auto_vacuum = INCREMENTAL");
     }
     if (outcome)
         return outcome;
+    if (journal == DATABASE_NO_JOURNAL) // without secure_delete, a free page might never get a checksum
+        return database_execute(
+            database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON");
     return database_execute(
         database, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0");
 }
 
-// Runs an integrity check on databases up to 8 MiB, so that corruption is detected at startup.
-static int check(struct database *database)
+static int on_progress(void *database)
 {
-    enum { CHECKED_BYTES_MAX = 8 * 1024 * 1024 };
-    int64_t pages = 0;
-    int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
-    if (outcome || pages > CHECKED_BYTES_MAX / DATABASE_PAGE_SIZE)
-        return outcome;
-    sqlite3_stmt *statement = NULL;
-    int result = sqlite3_prepare_v2(database->connection, "PRAGMA quick_check(1)", -1, &statement, NULL);
-    if (result == SQLITE_OK)
-        result = sqlite3_step(statement);
-    outcome = database_outcome(database, result);
-    if (!outcome && strcmp((const char *)sqlite3_column_text(statement, 0), "ok") != 0)
-        outcome = STORE_CORRUPT;
-    sqlite3_finalize(statement);
-    return outcome;
+    database_report_progress(database);
+    return 0;
 }
 
-int database_open(struct database *database, const char *path, const struct store_options *options)
+void database_report_progress(const struct database *database)
 {
-    *database = (struct database){0};
+    if (database->on_progress)
+        database->on_progress();
+}
+
+int database_connect(struct database *database, const char *path, const struct store_options *options)
+{
+    *database = (struct database){.on_progress = options->on_progress};
     // Disable memory statistics, which take a lock per allocation. After the first open this call fails
     // harmlessly.
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
@@ -107,23 +105,47 @@ int database_open(struct database *database, const char *path, const struct stor
     (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
     (void)sqlite3_config(SQLITE_CONFIG_LOOKASIDE, LOOKASIDE_SLOT_SIZE, LOOKASIDE_SLOT_COUNT);
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
-    int result = sqlite3_open_v2(path, &database->connection, flags, options->vfs);
+    int result = sqlite3_open_v2(path, &database->connection, flags, checksum_vfs_register(options->vfs));
     int outcome = database_outcome(database, result);
+    // Exclusive locking must precede any read, so that the WAL index is in process memory and not a shared
+    // file.
     if (!outcome)
-        outcome = set_up(database);
+        outcome = database_execute(database, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;"
+                                             "PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON");
+    if (outcome)
+        database_deinit(database);
+    else if (options->on_progress)
+        sqlite3_progress_handler(database->connection, PROGRESS_STEP_COUNT, on_progress, database);
+    return outcome;
+}
+
+int database_open(struct database *database, const char *path, const struct store_options *options)
+{
+    int outcome = database_connect(database, path, options);
     if (!outcome)
-        outcome = check(database);
+        outcome = database_configure(database, DATABASE_WAL);
     if (!outcome) {
         sqlite3_wal_hook(database->connection, on_wal_commit, database);
-        outcome = schema_prepare(database);
+        outcome = schema_migrate(database, (int64_t)schema_version());
     }
     if (outcome)
         database_deinit(database);
     return outcome;
 }
 
+// A checkpoint that stopped at a damaged page would leave old and new pages mixed, all with valid checksums.
+static bool may_checkpoint(struct database *database)
+{
+    sqlite3_file *wal = NULL;
+    if (database->log_pages)
+        sqlite3_file_control(database->connection, NULL, SQLITE_FCNTL_JOURNAL_POINTER, (void *)&wal);
+    return !wal || checksum_vfs_verify_wal(wal, database->log_pages);
+}
+
 void database_deinit(struct database *database)
 {
+    if (!may_checkpoint(database))
+        database_keep_wal(database);
     for (size_t i = 0; i < database->prepared_count; i++)
         sqlite3_finalize(database->prepared[i].statement);
     free(database->prepared);
@@ -270,13 +292,61 @@ bool database_changes_exceed(struct database *database, uint64_t size_bytes)
     return cache_bytes(database) > size_bytes;
 }
 
-uint64_t database_growth_bytes(struct database *database)
+static sqlite3_file *file_of(struct database *database)
 {
     sqlite3_file *file = NULL;
+    sqlite3_file_control(database->connection, NULL, SQLITE_FCNTL_FILE_POINTER, (void *)&file);
+    assert(file && file->pMethods);
+    return file;
+}
+
+bool database_has_checksums(struct database *database)
+{
+    return checksum_vfs_covers(file_of(database));
+}
+
+void database_keep_wal(struct database *database)
+{
+    sqlite3_db_config(database->connection, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+}
+
+static int read_pages(struct database *database, size_t page_count)
+{
+    uint8_t page[DATABASE_PAGE_SIZE];
+    sqlite3_file *file = file_of(database);
+    sqlite3_int64 file_bytes = 0;
+    if (file->pMethods->xFileSize(file, &file_bytes))
+        return STORE_FAILED;
+    for (; page_count && database->scrubbed_bytes < file_bytes; page_count--) {
+        if (file->pMethods->xRead(file, page, sizeof page, database->scrubbed_bytes))
+            return STORE_CORRUPT;
+        database->scrubbed_bytes += DATABASE_PAGE_SIZE;
+    }
+    if (database->scrubbed_bytes >= file_bytes) {
+        database->scrubbed_bytes = 0;
+        database->is_scrubbed = true;
+    }
+    return 0;
+}
+
+int database_scrub(struct database *database, size_t page_count)
+{
+    int outcome = read_pages(database, page_count);
+    if (outcome != STORE_CORRUPT)
+        return outcome;
+    // An interrupted checkpoint leaves torn pages. They are no damage if the WAL still replaces them.
+    outcome = database_checkpoint(database, true);
+    if (outcome)
+        return outcome == STORE_FULL ? 0 : outcome;
+    return read_pages(database, page_count);
+}
+
+uint64_t database_growth_bytes(struct database *database)
+{
+    sqlite3_file *file = file_of(database);
     sqlite3_int64 file_bytes = 0;
     int64_t pages = 0;
     if (database_number(database, "PRAGMA page_count", NULL, &pages) ||
-        sqlite3_file_control(database->connection, NULL, SQLITE_FCNTL_FILE_POINTER, (void *)&file) ||
         file->pMethods->xFileSize(file, &file_bytes))
         return UINT64_MAX;
     return (uint64_t)MAX_OF(pages * DATABASE_PAGE_SIZE - file_bytes, 0);
@@ -286,6 +356,8 @@ int database_checkpoint(struct database *database, bool truncate)
 {
     if (database_in_transaction(database))
         rollback(database);
+    if (!may_checkpoint(database))
+        return STORE_CORRUPT;
     int mode = truncate ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE;
     int result = sqlite3_wal_checkpoint_v2(database->connection, NULL, mode, NULL, NULL);
     int outcome = database_outcome(database, result);

@@ -29,7 +29,17 @@ struct database {
     int prepare_error; // error of the last failed prepare
     struct digests digests;
     struct quota quota;
+    void (*on_progress)(void); // see store_options; may be NULL
+    int64_t scrubbed_bytes;    // where database_scrub goes on
+    bool is_scrubbed;          // it has reached the end of the file at least once
 };
+
+enum database_journal { DATABASE_WAL, DATABASE_NO_JOURNAL };
+
+// The first two parts of database_open, which also migrates the schema. database_connect reads no page.
+int database_connect(struct database *database, const char *path,
+                     const struct store_options *options) WARN_UNUSED;
+int database_configure(struct database *database, enum database_journal journal) WARN_UNUSED;
 
 int database_open(struct database *database, const char *path,
                   const struct store_options *options) WARN_UNUSED;
@@ -68,6 +78,12 @@ bool database_changes_exceed(struct database *database, uint64_t size_bytes);
 int database_checkpoint(struct database *database, bool truncate) WARN_UNUSED;
 // Returns by how much a checkpoint would enlarge the database file.
 uint64_t database_growth_bytes(struct database *database);
+void database_keep_wal(struct database *database); // omits the checkpoint of database_deinit
+
+bool database_has_checksums(struct database *database);
+// Verifies the next pages of the file, whether or not they are in use. May roll back an open transaction.
+int database_scrub(struct database *database, size_t page_count) WARN_UNUSED;
+void database_report_progress(const struct database *database);
 
 // Returns a blob column of the current row. The bytes are valid until the statement is stepped or reset.
 struct bytes database_column_bytes(sqlite3_stmt *statement, int index);

@@ -7,15 +7,26 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/io/store/block_checksum.h"
 #include "node/io/store/store.h"
 #include "node/os/file.h"
 
 enum {
     SECTOR_SIZE = 512,
     MEMORY_ALIGNMENT = 4096,
-    OFFSET_AT = 8, // positions in a frame
-    SIZE_AT = 12,
-    PAYLOAD_AT = 16,
+    FILE_SIZE_MAX = 16 * 1024 * 1024,
+    SIZE_AT = 6, // positions in a sector
+    INDEX_AT = 9,
+    PAYLOAD_AT = 10,
+    PART_SIZE = SECTOR_SIZE - PAYLOAD_AT - BLOCK_CHECKSUM_SIZE,
+};
+
+static_assert(REDO_LOG_PAYLOAD_SIZE_MAX / PART_SIZE <= UINT8_MAX, "the index in a frame has one byte");
+
+struct sector { // zeroed if the sector is invalid
+    bool is_valid;
+    uint64_t commit;
+    size_t payload_size, index;
 };
 
 static int outcome_of(int error)
@@ -25,13 +36,131 @@ static int outcome_of(int error)
 
 static size_t frame_size(size_t payload_size)
 {
-    return (PAYLOAD_AT + payload_size + SECTOR_SIZE - 1) / SECTOR_SIZE * SECTOR_SIZE;
+    return (payload_size + PART_SIZE - 1) / PART_SIZE * SECTOR_SIZE;
 }
 
-static uint64_t checksum(const struct redo_log *log, const uint8_t *frame, size_t payload_size)
+// --- reading ---
+
+// Returns the first `size` bytes of the file, which the caller frees. Unreadable sectors are zeroes.
+static uint8_t *load(const struct redo_log *log, size_t size)
 {
-    return short_hash(log->salt, bytes_of(frame + OFFSET_AT, PAYLOAD_AT - OFFSET_AT + payload_size));
+    uint8_t *data = base_alloc(size + 1, 1);
+    if (pread(log->fd, data, size, 0) == (ssize_t)size)
+        return data;
+    for (size_t at = 0; at < size; at += SECTOR_SIZE)
+        if (pread(log->fd, data + at, SECTOR_SIZE, (off_t)at) != SECTOR_SIZE)
+            memset(data + at, 0, SECTOR_SIZE);
+    return data;
 }
+
+static struct sector sector_at(struct bytes file, size_t at)
+{
+    if (at >= file.size || !block_checksum_is_valid(file.data + at, SECTOR_SIZE, at / SECTOR_SIZE))
+        return (struct sector){0};
+    return (struct sector){.is_valid = true,
+                           .commit = bytes_load(file.data + at, SIZE_AT),
+                           .payload_size = (size_t)bytes_load(file.data + at + SIZE_AT, INDEX_AT - SIZE_AT),
+                           .index = file.data[at + INDEX_AT]};
+}
+
+// Appends the payload of the frame at `at` to `out`. Returns the frame's size, or 0 if no complete one is
+// there.
+static size_t read_frame(const struct redo_log *log, struct bytes file, size_t at, struct buffer *out)
+{
+    const size_t size = sector_at(file, at).payload_size, before = out->size;
+    for (size_t i = 0; i * PART_SIZE < size; i++, at += SECTOR_SIZE) {
+        const struct sector sector = sector_at(file, at);
+        if (sector.commit != log->commit || sector.payload_size != size || sector.index != i) {
+            out->size = before;
+            return 0;
+        }
+        buffer_add(out, file.data + at + PAYLOAD_AT, MIN_OF(size - i * PART_SIZE, (size_t)PART_SIZE));
+    }
+    return frame_size(size);
+}
+
+// Like read_frame, for the format of 1.0.0: salted SipHash u64, offset u32, size u32, payload, padding.
+static size_t read_salted_frame(const struct redo_log *log, struct bytes file, size_t at, struct buffer *out)
+{
+    struct reader reader = reader_of(bytes_of(file.data + at, file.size - at));
+    const uint64_t checksum = reader_u64(&reader);
+    const size_t offset = reader_u32(&reader), size = reader_u32(&reader);
+    const struct bytes payload = reader_bytes(&reader, size);
+    if (reader.failed || offset != at ||
+        checksum != short_hash(log->salt, bytes_of(file.data + at + 8, 8 + size)))
+        return 0;
+    buffer_add(out, payload.data, size);
+    return (16 + size + SECTOR_SIZE - 1) / SECTOR_SIZE * SECTOR_SIZE;
+}
+
+struct extent { // of the complete frames
+    size_t end_bytes;
+    bool has_hole;
+};
+
+static struct extent read_frames(const struct redo_log *log, struct bytes file, struct buffer *out)
+{
+    struct extent extent = {0};
+    for (size_t at = 0; at < file.size;) {
+        const size_t size = (log->has_salt ? read_salted_frame : read_frame)(log, file, at, out);
+        if (size)
+            extent = (struct extent){at + size, extent.has_hole || at != extent.end_bytes};
+        at += MAX_OF(size, (size_t)SECTOR_SIZE);
+    }
+    return extent;
+}
+
+// Returns true if damage, not a power cut, may be why no complete frame follows the last one.
+static bool is_tail_damaged(const struct redo_log *log, struct bytes file)
+{
+    for (size_t at = (size_t)log->end_bytes; at < log->size_bytes; at += SECTOR_SIZE) {
+        const struct sector sector = sector_at(file, at);
+        if (sector.commit != log->commit || !sector.payload_size)
+            return !sector.is_valid;
+    }
+    return false;
+}
+
+int redo_log_open(struct redo_log *log, const char *path)
+{
+    CLEANUP(buffer_deinit) struct buffer payloads = {0};
+    struct stat status;
+    log->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (log->fd < 0 || fstat(log->fd, &status) != 0)
+        return outcome_of(-errno);
+    const size_t size = (size_t)MIN_OF(status.st_size, FILE_SIZE_MAX) / SECTOR_SIZE * SECTOR_SIZE;
+    AUTO_FREE uint8_t *data = load(log, size);
+    const struct bytes file = bytes_of(data, size);
+    log->was_damaged = size < log->size_bytes;
+    for (size_t at = 0; at < size; at += SECTOR_SIZE) {
+        const struct sector sector = sector_at(file, at);
+        log->was_damaged |= !sector.is_valid && at < log->size_bytes;
+        log->commit = MAX_OF(log->commit, sector.commit);
+    }
+    log->has_salt &= !log->commit;
+    const struct extent extent = read_frames(log, file, &payloads);
+    log->end_bytes = extent.end_bytes;
+    log->payload_bytes = payloads.size;
+    log->has_lost_frames = extent.has_hole || is_tail_damaged(log, file);
+    log->was_damaged |= log->has_lost_frames;
+    if (log->was_damaged)
+        log->size_bytes = 0;
+    return 0;
+}
+
+void redo_log_close(struct redo_log *log)
+{
+    file_close_fd(&log->fd);
+}
+
+int redo_log_read(const struct redo_log *log, struct buffer *out)
+{
+    AUTO_FREE uint8_t *data = load(log, (size_t)log->end_bytes);
+    read_frames(log, bytes_of(data, (size_t)log->end_bytes), out);
+    return out->size == log->payload_bytes ? 0 : STORE_CORRUPT;
+}
+
+// --- writing ---
 
 // Writes past the page cache. Returns -EINVAL if the file system cannot, as JFFS2 and UBIFS, or if the device
 // has larger sectors. O_DIRECT is set only meanwhile: overlayfs accepts the flag on any file system, and then
@@ -44,56 +173,35 @@ static int write_direct(int fd, const uint8_t *data, size_t size, uint64_t offse
     return fcntl(fd, F_SETFL, 0) == 0 ? error : -errno;
 }
 
-// Appends the payload of the frame at `*offset` to `out` and advances the offset. Returns STORE_NOT_FOUND if
-// no valid frame starts there.
-static int read_frame(const struct redo_log *log, uint64_t *offset, struct buffer *out)
+// Writes `size` bytes of sectors at `offset`: a frame, or empty sectors if there is no payload.
+static int write_sectors(struct redo_log *log, uint64_t offset, size_t size, struct bytes payload)
 {
-    uint8_t header[PAYLOAD_AT];
-    if (*offset + SECTOR_SIZE > log->size_bytes)
-        return STORE_NOT_FOUND;
-    if (pread(log->fd, header, sizeof header, (off_t)*offset) != (ssize_t)sizeof header)
-        return STORE_FAILED;
-    const size_t size = (size_t)bytes_load(header + SIZE_AT, 4);
-    if (bytes_load(header + OFFSET_AT, 4) != *offset || size > REDO_LOG_PAYLOAD_SIZE_MAX ||
-        *offset + frame_size(size) > log->size_bytes)
-        return STORE_NOT_FOUND;
-    AUTO_FREE uint8_t *frame = base_alloc(PAYLOAD_AT + size, 1);
-    if (pread(log->fd, frame, PAYLOAD_AT + size, (off_t)*offset) != (ssize_t)(PAYLOAD_AT + size))
-        return STORE_FAILED;
-    if (bytes_load(frame, 8) != checksum(log, frame, size))
-        return STORE_NOT_FOUND;
-    buffer_add(out, frame + PAYLOAD_AT, size);
-    *offset += frame_size(size);
-    return 0;
-}
-
-int redo_log_open(struct redo_log *log, const char *path, const uint8_t *salt)
-{
-    CLEANUP(buffer_deinit) struct buffer payload = {0};
-    struct stat status;
-    *log = (struct redo_log){.fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600)};
-    if (log->fd < 0 || fstat(log->fd, &status) != 0)
-        return outcome_of(-errno);
-    log->size_bytes = (uint64_t)status.st_size;
-    if (!salt)
-        return 0;
-    memcpy(log->salt, salt, sizeof log->salt);
-    int outcome;
-    while ((outcome = read_frame(log, &log->end_bytes, &payload)) == 0)
-        buffer_clear(&payload);
-    return outcome == STORE_NOT_FOUND ? 0 : outcome;
-}
-
-void redo_log_close(struct redo_log *log)
-{
-    file_close_fd(&log->fd);
+    AUTO_FREE uint8_t *memory = base_alloc(size + MEMORY_ALIGNMENT, 1);
+    uint8_t *sectors = memory + (MEMORY_ALIGNMENT - (uintptr_t)memory % MEMORY_ALIGNMENT);
+    for (size_t i = 0; i < size / SECTOR_SIZE; i++) {
+        uint8_t *sector = sectors + i * SECTOR_SIZE;
+        if (payload.size) {
+            bytes_store(payload.size, sector + SIZE_AT, INDEX_AT - SIZE_AT);
+            sector[INDEX_AT] = (uint8_t)i;
+            memcpy(sector + PAYLOAD_AT, payload.data + i * PART_SIZE,
+                   MIN_OF(payload.size - i * PART_SIZE, (size_t)PART_SIZE));
+        }
+        bytes_store(log->commit, sector, SIZE_AT);
+        block_checksum_set(sector, SECTOR_SIZE, offset / SECTOR_SIZE + i);
+    }
+    int error = log->is_buffered ? -EINVAL : write_direct(log->fd, sectors, size, offset);
+    if (error == -EINVAL) {
+        log->is_buffered = true;
+        error = file_write_at(log->fd, sectors, size, offset);
+    }
+    return outcome_of(error);
 }
 
 int redo_log_allocate(struct redo_log *log, uint64_t size_bytes)
 {
-    if (log->size_bytes >= size_bytes)
-        return 0;
-    int outcome = outcome_of(file_write_zeroes(log->fd, log->size_bytes, size_bytes));
+    assert(!log->end_bytes && size_bytes > log->size_bytes && size_bytes <= FILE_SIZE_MAX);
+    int outcome =
+        write_sectors(log, log->size_bytes, (size_t)(size_bytes - log->size_bytes), (struct bytes){0});
     if (!outcome && fdatasync(log->fd) != 0)
         outcome = STORE_FAILED;
     if (!outcome)
@@ -101,10 +209,14 @@ int redo_log_allocate(struct redo_log *log, uint64_t size_bytes)
     return outcome;
 }
 
-void redo_log_reset(struct redo_log *log, const uint8_t salt[REDO_LOG_SALT_SIZE])
+void redo_log_reset(struct redo_log *log)
 {
-    memcpy(log->salt, salt, sizeof log->salt);
-    log->end_bytes = 0;
+    log->commit++;
+    log->end_bytes = log->payload_bytes = 0;
+    log->has_salt = false;
+    // The empty sector is only evidence of the commit, so it needs no sync and may fail.
+    if (log->size_bytes)
+        (void)write_sectors(log, 0, SECTOR_SIZE, (struct bytes){0});
 }
 
 bool redo_log_has_space(const struct redo_log *log, size_t payload_size)
@@ -115,31 +227,13 @@ bool redo_log_has_space(const struct redo_log *log, size_t payload_size)
 
 int redo_log_append(struct redo_log *log, struct bytes payload)
 {
-    assert(redo_log_has_space(log, payload.size));
-    const size_t size = frame_size(payload.size);
-    AUTO_FREE uint8_t *memory = base_alloc(size + MEMORY_ALIGNMENT, 1);
-    uint8_t *frame = memory + (MEMORY_ALIGNMENT - (uintptr_t)memory % MEMORY_ALIGNMENT);
-    bytes_store(log->end_bytes, frame + OFFSET_AT, 4);
-    bytes_store(payload.size, frame + SIZE_AT, 4);
-    memcpy(frame + PAYLOAD_AT, payload.data, payload.size);
-    bytes_store(checksum(log, frame, payload.size), frame, 8);
-    int error = log->is_buffered ? -EINVAL : write_direct(log->fd, frame, size, log->end_bytes);
-    if (error == -EINVAL) {
-        log->is_buffered = true;
-        error = file_write_at(log->fd, frame, size, log->end_bytes);
-    }
-    if (error)
-        return outcome_of(error);
+    assert(payload.size && redo_log_has_space(log, payload.size));
+    const int outcome = write_sectors(log, log->end_bytes, frame_size(payload.size), payload);
+    if (outcome)
+        return outcome;
     if (fdatasync(log->fd) != 0)
         return STORE_FAILED;
-    log->end_bytes += size;
+    log->end_bytes += frame_size(payload.size);
+    log->payload_bytes += payload.size;
     return 0;
-}
-
-int redo_log_read(const struct redo_log *log, struct buffer *out)
-{
-    int outcome = 0;
-    for (uint64_t offset = 0; !outcome && offset < log->end_bytes;)
-        outcome = read_frame(log, &offset, out);
-    return outcome ? STORE_FAILED : 0;
 }

@@ -129,6 +129,14 @@ static int add_entry(struct database *database, const struct decoded_record *rec
     return add_item(database, record, index, ledger);
 }
 
+int writer_index(struct database *database, const struct decoded_record *record, int64_t ledger)
+{
+    int outcome = 0;
+    for (size_t i = 0; i < record->items.count && !outcome; i++)
+        outcome = add_entry(database, record, i, ledger);
+    return outcome;
+}
+
 // Inserts a record that is not stored yet. Sets `*ret_ledger` to the new row.
 static int insert_record(struct database *database, const struct decoded_record *record, int64_t *ret_ledger)
 {
@@ -184,8 +192,8 @@ static int add_ledger(struct database *database, const struct effect_write *writ
         ledger = 0;
     else if (!outcome && (!write->is_foreign || within_quota(database, record)))
         outcome = insert_record(database, record, &ledger);
-    for (size_t i = 0; ledger && i < record->items.count && !outcome; i++)
-        outcome = add_entry(database, record, i, ledger);
+    if (ledger && !outcome)
+        outcome = writer_index(database, record, ledger);
     decoded_record_release(record);
     return outcome;
 }

@@ -6,8 +6,11 @@
 #define NODE_IO_STORE_ROW_WRITER_H
 
 #include "node/io/store/database.h"
+#include "node/io/store/decoded_record.h"
 
 int writer_perform(struct database *database, const struct effect_write *write) WARN_UNUSED;
+// Adds the searchable rows of the ledger record in row `ledger`.
+int writer_index(struct database *database, const struct decoded_record *record, int64_t ledger) WARN_UNUSED;
 // Deletes the ledger record in row `ledger` if none of its items or segments remain.
 int writer_drop_empty(struct database *database, int64_t ledger) WARN_UNUSED;
 

@@ -79,6 +79,12 @@ static const char TABLES[] =
 // Step i leads to version FIRST_VERSION + i. Append only: a released step never changes.
 static const char *const STEPS[] = {
     TABLES,
+    // From here on pages have checksums (repair.h converts the file), and the redo log has no salt.
+    ("ALTER TABLE state ADD commits INTEGER NOT NULL DEFAULT 0;"
+     "ALTER TABLE state ADD redo_bytes INTEGER NOT NULL DEFAULT 0;"
+     "ALTER TABLE state ADD repaired_at INTEGER NOT NULL DEFAULT 0;"
+     "ALTER TABLE state ADD lost_at INTEGER NOT NULL DEFAULT 0;"
+     "ALTER TABLE state ADD lost_jobs TEXT;"),
 };
 
 size_t schema_version(void)
@@ -101,13 +107,13 @@ static int step_to(struct database *database, int64_t version)
     return database_end(database, outcome ? outcome : database_execute(database, pragma));
 }
 
-int schema_prepare(struct database *database)
+int schema_migrate(struct database *database, int64_t target)
 {
     int64_t version = 0;
     int outcome = database_number(database, "PRAGMA user_version", NULL, &version);
-    if (version && !schema_can_migrate(version))
+    if (!schema_can_migrate(target) || (version && !schema_can_migrate(version)))
         return STORE_OTHER_VERSION;
-    for (int64_t next = version ? version + 1 : FIRST_VERSION; !outcome && schema_can_migrate(next); next++)
+    for (int64_t next = version ? version + 1 : FIRST_VERSION; !outcome && next <= target; next++)
         outcome = step_to(database, next);
     return outcome;
 }

@@ -5,7 +5,8 @@
 // A database of an unknown version is rejected and left unchanged.
 //
 // A redo log that an older version left is applied after the last step, by this version's row_writer.h. A
-// step must therefore keep `state.salt`, and redo_entry.h must go on decoding the entries of older versions.
+// step must therefore keep the row of `state`, and redo_entry.h must go on decoding the entries of older
+// versions.
 //
 // The tables hold:
 //     record      signed authority, node, job and custom-event records
@@ -16,7 +17,7 @@
 //     segment     index from a run's output segments to ledger records
 //     event_log   the event log, shown by `katydid why`
 //     meta        small key-value pairs
-//     state       one row: the salt of the redo log, and how much was deleted for lack of space and when
+//     state       one row: what the redo log needs, deletions for lack of space, and the last repair
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 
@@ -58,9 +59,9 @@ struct database;
 size_t schema_version(void);
 bool schema_can_migrate(int64_t version); // true for the current version and the released ones before it
 
-// Migrates an empty or older database to the current version. Returns 0, STORE_OTHER_VERSION or an error of
+// Migrates an empty or older database to version `target`. Returns 0, STORE_OTHER_VERSION or an error of
 // database_run.
-int schema_prepare(struct database *database) WARN_UNUSED;
+int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"

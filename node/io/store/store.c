@@ -11,6 +11,7 @@
 #include "node/io/store/boot_generation.h"
 #include "node/io/store/commit_batches.h"
 #include "node/io/store/query_lookup.h"
+#include "node/io/store/repair.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/idle_memory.h"
@@ -63,17 +64,15 @@ int store_open(const char *path, const struct store_options *options, struct sto
     struct store *store = base_alloc(1, sizeof *store);
     struct commit *commit = &store->commit;
     commit->budget = budget_of(directory, options);
-    commit->transaction.log.fd = -1;
-    int outcome = database_open(&store->database, path, options);
-    if (!outcome)
-        outcome =
-            transaction_open(&commit->transaction, &store->database, path, commit->budget.transaction_bytes);
-    // Sync the directory so that a new file survives a crash; SQLite syncs only the file.
-    if (!outcome && fsync(directory))
-        outcome = STORE_FAILED;
+    const int outcome = repair_open(&(struct repair){.path = path,
+                                                     .directory = directory,
+                                                     .options = options,
+                                                     .budget = &commit->budget,
+                                                     .database = &store->database,
+                                                     .transaction = &commit->transaction,
+                                                     .mirror = &commit->mirror});
+    store->database.on_progress = NULL;
     if (outcome) {
-        transaction_close(&commit->transaction);
-        database_deinit(&store->database);
         close(directory);
         free(store);
         return outcome;
@@ -92,14 +91,11 @@ int store_open(const char *path, const struct store_options *options, struct sto
 void store_explain(int outcome, const char *path, char *out, size_t size)
 {
     if (outcome == STORE_CORRUPT)
-        snprintf(out, size,
-                 "%s is corrupt: move it away (keep it, the history may be recoverable) and restart; the "
-                 "node will fetch the jobs from its peers",
-                 path);
+        snprintf(out, size, "%s is damaged; the network process repairs it when it starts again", path);
     else if (outcome == STORE_OTHER_VERSION)
         snprintf(out, size,
                  "%s was written by another version of katydid: install that version, or move the file away "
-                 "to fetch the jobs from other nodes again",
+                 "and restart the agent",
                  path);
     else if (outcome == STORE_BUSY)
         snprintf(out, size, "%s is in use by another process: stop it first", path);
@@ -119,8 +115,8 @@ static int write_once(struct store *store, const struct effect_write *writes, si
     struct transaction *transaction = &store->commit.transaction;
     int outcome = transaction_begin(transaction);
     for (size_t i = 0; i < count && !outcome; i++)
-        outcome = transaction_write(transaction, &writes[i]);
-    return transaction_end(transaction, outcome, false);
+        outcome = commit_write(&store->commit, &writes[i]);
+    return mirror_end(&store->commit.mirror, &store->database, transaction_end(transaction, outcome, false));
 }
 
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count)
@@ -161,12 +157,12 @@ static int read_generation(struct store *store, uint64_t *ret_generation)
     struct reader reader = reader_of(buffer_view(&value));
     uint64_t generation = outcome ? 0 : reader_u64(&reader);
     *ret_generation = MAX_OF(generation, generation_read(store->directory));
-    return outcome || reader_is_done(&reader) ? 0 : STORE_CORRUPT;
+    return 0;
 }
 
 // Increments the node's boot counter and saves it both in its own small file and in the database. Either copy
 // is enough, and the small file can be written even on a full disk.
-int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation)
+static int advance_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
     uint64_t generation;
@@ -184,6 +180,19 @@ int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_g
     if (!outcome)
         *ret_generation = generation;
     return outcome;
+}
+
+int store_next_generation(struct store *store, uint32_t entropy, uint64_t *ret_generation)
+{
+    const int outcome = advance_generation(store, entropy, ret_generation);
+    if (outcome == STORE_CORRUPT)
+        commit_fail(&store->commit, outcome);
+    return outcome;
+}
+
+bool store_needs_repair(const struct store *store)
+{
+    return atomic_load(&store->commit.needs_repair);
 }
 
 struct listener { // destination of a query's rows
@@ -225,9 +234,9 @@ static void answer(struct store *store, const struct effect_query *query)
         outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;
-    reply_queue_add(&store->replies, &done);
     if (outcome == STORE_CORRUPT)
-        commit_fail(&store->commit);
+        commit_fail(&store->commit, outcome);
+    reply_queue_add(&store->replies, &done);
 }
 
 static void plan_trim(struct store *store, size_t count)

@@ -22,8 +22,11 @@
 
 struct store;
 
-#define STORE_FILE        "katydid.db" // in DIR/net
-#define STORE_REDO_SUFFIX "-redo"
+#define STORE_FILE          "katydid.db" // in DIR/net
+#define STORE_REDO_SUFFIX   "-redo"
+#define STORE_REPAIR_SUFFIX "-repair" // see repair.h
+#define STORE_READY_SUFFIX  "-ready"
+#define STORE_MIRROR_FILE   "mirror" // see record_mirror.h
 
 enum { STORE_GATHER_MS = 3000 };
 
@@ -32,6 +35,7 @@ struct store_options {
     uint64_t size_max_bytes;   // database size limit, or 0 for that of disk_budget.h
     uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
     uint32_t redo_log_bytes;   // size of the redo log, or 0 for the default
+    void (*on_progress)(void); // called very often while store_open migrates or repairs; may be NULL
 };
 
 enum {
@@ -44,8 +48,8 @@ enum {
     STORE_TOO_COSTLY, // a query exceeded its work limit
 };
 
-// Opens the database at `path`, creating it if needed. The reserve file goes in the same directory. Returns
-// 0, STORE_CORRUPT, _OTHER_VERSION, _BUSY, _FULL or _FAILED.
+// Opens the database at `path`, creating, migrating or repairing it if needed. The reserve file goes in the
+// same directory. Returns 0, STORE_CORRUPT, _OTHER_VERSION, _BUSY, _FULL or _FAILED.
 int store_open(const char *path, const struct store_options *options, struct store **ret_store) WARN_UNUSED;
 // Writes a one-line message that describes the error and how to fix it.
 void store_explain(int outcome, const char *path, char *out, size_t size);
@@ -70,6 +74,9 @@ void store_query(struct store *store, const struct effect_query *query);
 void store_flush(struct store *store);
 // Returns the size of submitted but uncommitted writes. Producers use it for backpressure.
 uint64_t store_pending_bytes(const struct store *store);
+
+// Returns true if the store has failed because of damage, which the next store_open will repair.
+bool store_needs_repair(const struct store *store);
 
 // Returns a descriptor that is readable while store_next has an event to return.
 int store_descriptor(const struct store *store);

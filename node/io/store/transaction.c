@@ -32,20 +32,24 @@ int transaction_open(struct transaction *transaction, struct database *database,
                      uint64_t size_max_bytes)
 {
     CLEANUP(buffer_deinit) struct buffer log_path = {0};
-    uint8_t salt[REDO_LOG_SALT_SIZE];
-    bool has_salt = false;
+    struct redo_log *log = &transaction->log;
     int outcome;
     *transaction = (struct transaction){.database = database,
                                         .log.fd = -1,
                                         .size_max_bytes = size_max_bytes,
                                         .credit_count = QUIET_COST_COUNT}; // pays for the writes at startup
-    sqlite3_stmt *statement = database_prepare(database, "SELECT salt FROM state", NULL);
-    while (database_next(database, statement, &outcome))
-        has_salt = database_column_id(statement, 0, salt, sizeof salt);
+    sqlite3_stmt *statement = database_prepare(database, "SELECT salt, commits, redo_bytes FROM state", NULL);
+    while (database_next(database, statement, &outcome)) {
+        log->has_salt = database_column_id(statement, 0, log->salt, sizeof log->salt);
+        log->commit = (uint64_t)sqlite3_column_int64(statement, 1);
+        log->size_bytes = (uint64_t)sqlite3_column_int64(statement, 2);
+    }
+    const uint64_t stored_commit = log->commit;
     buffer_add_text(&log_path, path);
     buffer_add(&log_path, STORE_REDO_SUFFIX, sizeof STORE_REDO_SUFFIX);
     if (!outcome)
-        outcome = redo_log_open(&transaction->log, (const char *)log_path.data, has_salt ? salt : NULL);
+        outcome = redo_log_open(log, (const char *)log_path.data);
+    transaction->has_lost_commits = log->commit > stored_commit;
     return outcome ? outcome : transaction_restore(transaction);
 }
 
@@ -98,17 +102,16 @@ int transaction_write(struct transaction *transaction, const struct effect_write
     return outcome;
 }
 
-static int commit_with_new_salt(struct transaction *transaction)
+static int commit_and_reset_log(struct transaction *transaction)
 {
-    uint8_t salt[REDO_LOG_SALT_SIZE];
-    clock_entropy(salt, sizeof salt);
-    int outcome = database_run(transaction->database, "UPDATE state SET salt = ?1",
-                               SQL_VALUES(SQL_BYTES(bytes_of(salt, sizeof salt))));
+    int outcome = database_run(
+        transaction->database, "UPDATE state SET salt = NULL, commits = ?1, redo_bytes = ?2",
+        SQL_VALUES(SQL_NUMBER(transaction->log.commit + 1), SQL_NUMBER(transaction->log.size_bytes)));
     outcome = database_end(transaction->database, outcome);
     if (outcome)
         return outcome;
-    redo_log_reset(&transaction->log, salt);
-    transaction->is_salt_durable = true;
+    redo_log_reset(&transaction->log);
+    transaction->may_log = true;
     transaction->has_changes = false;
     return 0;
 }
@@ -120,9 +123,9 @@ static int make_durable(struct transaction *transaction, bool may_defer)
         note_changes(transaction, count);
     if (!transaction->has_changes)
         return database_end(transaction->database, 0);
-    if (!may_defer || !transaction->is_salt_durable || transaction->must_commit ||
+    if (!may_defer || !transaction->may_log || transaction->must_commit ||
         database_changes_exceed(transaction->database, transaction->size_max_bytes))
-        return commit_with_new_salt(transaction);
+        return commit_and_reset_log(transaction);
     return transaction->batch.size ? redo_log_append(&transaction->log, buffer_view(&transaction->batch)) : 0;
 }
 
@@ -133,7 +136,7 @@ int transaction_end(struct transaction *transaction, int outcome, bool may_defer
     buffer_deinit(&transaction->batch);
     if (!outcome)
         return 0;
-    transaction->is_salt_durable = false;
+    transaction->may_log = false;
     transaction->has_changes = transaction->log.end_bytes > 0;
     return database_end(transaction->database, outcome);
 }
@@ -144,6 +147,19 @@ int transaction_commit(struct transaction *transaction)
         return 0;
     transaction->credit_count -= MIN_OF(transaction->credit_count, (uint64_t)QUIET_COST_COUNT);
     return transaction_end(transaction, transaction_begin(transaction), false);
+}
+
+int transaction_allocate_log(struct transaction *transaction, uint64_t size_bytes)
+{
+    if (transaction->log.size_bytes >= size_bytes)
+        return 0;
+    int outcome = 0;
+    if (transaction->log.end_bytes || !transaction->may_log) {
+        note_changes(transaction, 0);
+        outcome = transaction_end(transaction, transaction_begin(transaction), false);
+    }
+    transaction->may_log = false; // until a commit has stored the new size
+    return outcome ? outcome : redo_log_allocate(&transaction->log, size_bytes);
 }
 
 uint64_t transaction_deadline_ms(const struct transaction *transaction)

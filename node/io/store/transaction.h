@@ -3,7 +3,7 @@
 // Committing one record rewrites a page of every table and index that it touches: about 20 kB for 200 bytes.
 // So a batch of writes is applied to a transaction that stays open, where queries see it, and is appended to
 // the redo log. The transaction is committed when the log is full, when its changed pages take too much
-// memory, or at transaction_deadline_ms. Each commit also stores a new salt, which empties the log
+// memory, or at transaction_deadline_ms. Each commit also raises the commit number, which empties the log
 // atomically. After a crash or a rollback the log is applied again. This is logical redo logging with a
 // no-force policy (Haerder and Reuter, "Principles of Transaction-Oriented Database Recovery", 1983).
 //
@@ -21,7 +21,8 @@ struct transaction {
     uint64_t size_max_bytes; // memory for changed pages
     // True if the last commit of this process succeeded. Only then may the log be written: a process that was
     // killed may have left a commit that is readable but not synced, whose frames are still needed.
-    bool is_salt_durable;
+    bool may_log;
+    bool has_lost_commits;      // when it was opened, the log had seen a commit that the database lacks
     struct buffer batch;        // the encoded writes since transaction_begin
     bool must_commit;           // `batch` lacks a write
     unsigned begin_count;       // SQLite's count of changed rows at transaction_begin
@@ -44,6 +45,8 @@ int transaction_write(struct transaction *transaction, const struct effect_write
 int transaction_end(struct transaction *transaction, int outcome, bool may_defer) WARN_UNUSED;
 // Commits all earlier batches. Does no I/O if there are none.
 int transaction_commit(struct transaction *transaction) WARN_UNUSED;
+// Extends the redo log to at least `size_bytes`. Call between batches.
+int transaction_allocate_log(struct transaction *transaction, uint64_t size_bytes) WARN_UNUSED;
 // Applies the log again if the transaction was rolled back. Call before reading the database.
 int transaction_restore(struct transaction *transaction) WARN_UNUSED;
 

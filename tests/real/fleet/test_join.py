@@ -1,14 +1,13 @@
 # test_join.py - joining a fleet with a token: use limits, lost messages, and authentication of the inviting node.
 import concurrent.futures
-import contextlib
 import os
 import socket
-import sqlite3
 import subprocess
 import threading
 import time
 
 import invite_token
+import store_files
 import fleet
 import network
 import processes
@@ -135,8 +134,7 @@ class Members(Joining):
         two = self.fleet.node("two")
         two.run("join", "-", "--name", "two", stdin=self.token(one))
         one.stop()
-        with contextlib.closing(sqlite3.connect(os.path.join(two.directory, "net", "katydid.db"))) as database, database:
-            database.execute("DELETE FROM meta WHERE key LIKE 'member/%'")  # as if the inviter had only just started
+        store_files.execute(two, "DELETE FROM meta WHERE key LIKE 'member/%'")  # as if the inviter had only just started
         two.start()
         self.assertEqual({row["name"]: row["state"] == "alive" for row in members(two)}, {"one": False, "two": True})
 

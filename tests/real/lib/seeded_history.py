@@ -6,6 +6,7 @@ import os
 import sqlite3
 import struct
 
+import store_files
 from control import field
 
 RESULT, SKIP = 0x42, 0x43  # proto/record/signed_envelope.h
@@ -14,11 +15,13 @@ MISSED, FAILED, OK = 3, 8, 9  # proto/record/ledger_records.h
 
 class Past:
     def __init__(self, node):
+        self.node = node
         self.store = sqlite3.connect(os.path.join(node.directory, "net", "katydid.db"))
 
     def close(self):
         self.store.commit()
         self.store.close()
+        store_files.set_checksums(self.node)
 
     def add(self, kind, signer, message, **columns):
         body = field(1, field(1, field(1, columns["job"].encode()) + field(2, 1) + field(3, 1) + field(6, columns["first"])) + message)

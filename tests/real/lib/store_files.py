@@ -1,4 +1,4 @@
-"""Reads the store of a running node from a copy of its files, because the agent locks its database."""
+"""Reads and changes the store of a node. A running node is read from a copy of its files, because the agent locks them."""
 import contextlib
 import glob
 import os
@@ -7,7 +7,8 @@ import sqlite3
 import struct
 import tempfile
 
-SECTOR_SIZE = 512
+SECTOR_SIZE, PAGE_SIZE = 512, 1024
+PAYLOAD_AT, PART_SIZE = 10, 494  # of a sector (node/io/store/redo_log.h)
 LEDGER, SEGMENT, EVENT_LOG, META = 2, 3, 4, 5  # enum effect_write_kind
 # The fields of an entry (node/io/store/redo_entry.c): a size in bytes, or None for a field that starts with its size.
 FIELDS = {EVENT_LOG: (None, 56, None), META: (None, None)}
@@ -17,14 +18,39 @@ RECORD_FIELDS = (41, None)
 def logged_ids(log):
     """Yields the ids of the ledger records in a redo log, including old frames that the database has absorbed."""
     for start in range(0, len(log), SECTOR_SIZE):
-        _, offset, size = struct.unpack_from("<QII", log, start)
-        at = start + 16
-        while offset == start and at < start + 16 + size:
-            kind, at = log[at], at + 1
+        size, at = int.from_bytes(log[start + 6:start + 9], "little"), 0
+        sectors = [log[start + i * SECTOR_SIZE:start + (i + 1) * SECTOR_SIZE] for i in range(-(-size // PART_SIZE))]
+        if any(sector[:PAYLOAD_AT] != log[start:start + 9] + bytes([i]) for i, sector in enumerate(sectors)):
+            continue
+        frame = b"".join(sector[PAYLOAD_AT:PAYLOAD_AT + PART_SIZE] for sector in sectors)
+        while at < size:
+            kind, at = frame[at], at + 1
             if kind in (LEDGER, SEGMENT):
-                yield log[at:at + 32]
+                yield frame[at:at + 32]
             for field in FIELDS.get(kind, RECORD_FIELDS):
-                at += field or 4 + int.from_bytes(log[at:at + 4], "little")
+                at += field or 4 + int.from_bytes(frame[at:at + 4], "little")
+
+
+def set_checksums(node):
+    """Makes a stopped node accept what Python's SQLite wrote to its database (node/io/store/block_checksum.h)."""
+    with open(os.path.join(node.directory, "net", "katydid.db"), "r+b") as file:
+        data = bytearray(file.read())
+        for end in range(PAGE_SIZE, len(data) + 1, PAGE_SIZE) if data[20] else ():  # 1.0.0 reserves no bytes
+            low, high = end // PAGE_SIZE - 1, 1
+            for first, second in struct.iter_unpack("<II", data[end - PAGE_SIZE:end - 8]):
+                low += first + high
+                high += second + low
+            struct.pack_into("<II", data, end - 8, low % 2**32, high % 2**32)
+        file.seek(0)
+        file.write(data)
+
+
+def execute(node, sql):
+    """Runs one statement on the database of a stopped node, and returns its rows."""
+    with contextlib.closing(sqlite3.connect(os.path.join(node.directory, "net", "katydid.db"))) as database, database:
+        rows = database.execute(sql).fetchall()
+    set_checksums(node)
+    return rows
 
 
 def ledger_ids(node):

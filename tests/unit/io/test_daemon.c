@@ -299,17 +299,6 @@ static void missing_keys_are_reported_with_advice(void **state)
     assert_true(log_has("katydid init"));
 }
 
-static void a_damaged_store_is_refused_with_advice(void **state)
-{
-    (void)state;
-    int file = openat(net, "katydid.db", O_WRONLY | O_CREAT, 0600);
-    assert_int_equal(write(file, "this is no database, nor was it ever one", 40), 40);
-    close(file);
-    start("127.0.0.1:0");
-    assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
-    assert_true(log_has("net/katydid.db is corrupt: move it away"));
-}
-
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], CHILD_ARGUMENT) == 0)
@@ -319,7 +308,6 @@ int main(int argc, char **argv)
         TEST(loads_initial_state_and_answers_clients),         TEST(stored_state_survives_restart),
         TEST(sends_heartbeats_and_closes_store_before_socket), TEST(stored_records_are_sent_to_the_runner),
         TEST(a_port_in_use_is_refused_with_one_line),          TEST(missing_keys_are_reported_with_advice),
-        TEST(a_damaged_store_is_refused_with_advice),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);

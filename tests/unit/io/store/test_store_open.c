@@ -33,16 +33,6 @@ static void expect_refusal(int expected, const char *hint)
     assert_null(strchr(text, '\n'));
 }
 
-static void corrupt_file(off_t offset, size_t size)
-{
-    int file = open(fixture->path, O_WRONLY);
-    char *noise = base_alloc(size, 1);
-    memset(noise, 0x5a, size);
-    assert_int_equal(pwrite(file, noise, size, offset), (ssize_t)size);
-    free(noise);
-    close(file);
-}
-
 static void generation_increases_on_every_start(void **state)
 {
     (void)state;
@@ -78,28 +68,13 @@ static void generation_survives_loss_of_either_file(void **state)
     }
 }
 
-static void a_damaged_file_is_refused_with_advice(void **state)
-{
-    (void)state;
-    for (uint64_t i = 0; i < 200; i++)
-        put_record(i);
-    support_store_close(fixture);
-    corrupt_file(4096, 20000); // corrupt data pages
-    expect_refusal(STORE_CORRUPT, "move it away");
-    corrupt_file(0, 100); // corrupt the header
-    expect_refusal(STORE_CORRUPT, "move it away");
-}
-
 static void a_database_of_another_version_is_refused(void **state)
 {
     (void)state;
     static const char *const pragmas[] = {"PRAGMA user_version = 1000", "PRAGMA user_version = 1"};
     support_store_close(fixture);
     for (size_t i = 0; i < COUNT_OF(pragmas); i++) {
-        sqlite3 *connection;
-        assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(connection, pragmas[i], NULL, NULL, NULL), SQLITE_OK);
-        sqlite3_close(connection);
+        support_store_execute(fixture, pragmas[i]);
         expect_refusal(STORE_OTHER_VERSION, "another version");
     }
 }
@@ -145,15 +120,10 @@ static void a_duplicate_is_found_in_every_partition_of_the_index(void **state)
     const struct ledger_occurrence due = support_due("a", SUPPORT_WALL_MS);
     const struct ledger_claim claim = support_claim(&due);
     for (int i = 0; i < 34; i++) {
-        sqlite3 *connection;
         support_store_claim(fixture, &claim);
         support_store_close(fixture);
-        assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(connection, "DELETE FROM item; UPDATE ledger SET row = row + 16384",
-                                      NULL, NULL, NULL),
-                         SQLITE_OK);
-        assert_int_equal(sqlite3_changes(connection), 1);
-        sqlite3_close(connection);
+        assert_int_equal(
+            support_store_execute(fixture, "DELETE FROM item; UPDATE ledger SET row = row + 16384"), 1);
         support_store_open(fixture);
     }
 }
@@ -166,15 +136,10 @@ static void a_result_is_found_in_another_partition_than_its_claim(void **state)
     const struct ledger_claim claim = support_claim(&due);
     const struct ledger_result result = support_result(&due, LEDGER_OK);
     struct support_rows rows;
-    sqlite3 *connection;
     support_store_claim(fixture, &claim);
     support_store_crowd(fixture, SUPPORT_WALL_MS);
     support_store_close(fixture);
-    assert_int_equal(sqlite3_open(fixture->path, &connection), SQLITE_OK);
-    assert_int_equal(
-        sqlite3_exec(connection, "INSERT INTO ledger VALUES (50000, x'00', 0, x'')", NULL, NULL, NULL),
-        SQLITE_OK);
-    sqlite3_close(connection);
+    support_store_execute(fixture, "INSERT INTO ledger VALUES (50000, x'00', 0, x'')");
     support_store_open(fixture);
     for (size_t has_result = 0; has_result < 2; has_result++) {
         support_store_reload(fixture, &rows);
@@ -256,7 +221,6 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_damaged_file_is_refused_with_advice),
         TEST(a_database_of_another_version_is_refused),
         TEST(a_duplicate_is_found_in_every_partition_of_the_index),
         TEST(a_result_is_found_in_another_partition_than_its_claim),

@@ -23,6 +23,7 @@ static struct support_store fixture;
 static char replayed[SUPPORT_DIR_SIZE];
 static _Atomic int redo_error; // errno with which the next write to the redo log fails, or 0
 static _Atomic size_t redo_sync_count;
+static bool is_damage_found; // by the last count_recovered
 
 // The linker sends the redo log's system calls here. Those of SQLite, a shared library, go through the VFS.
 ssize_t __real_pwrite64(int fd, const void *data, size_t size, off_t offset);
@@ -148,6 +149,8 @@ static int64_t count_recovered(void)
         !transaction_open(&transaction, &database, path, UINT64_MAX) && is_sound(database.connection))
         count = number_of(database.connection, "SELECT iif(COUNT(*) = COUNT(DISTINCT n) AND COUNT(*) = "
                                                "COALESCE(MAX(n), 0), COUNT(*), -1) FROM " EVERYTHING);
+    is_damage_found = count >= 0 && (transaction.has_lost_commits || transaction.log.was_damaged ||
+                                     database_scrub(&database, SIZE_MAX));
     transaction_close(&transaction);
     database_deinit(&database);
     support_vfs_faults.is_paused = false;
@@ -164,7 +167,7 @@ static size_t count_losses(size_t first, bool only_before_syncs)
             continue;
         for (enum support_vfs_loss loss = 0; loss < SUPPORT_VFS_LOSS_COUNT; loss++) {
             uint64_t acknowledged = support_vfs_replay(count, loss, count, replayed);
-            if (count_recovered() >= (int64_t)acknowledged)
+            if (count_recovered() >= (int64_t)acknowledged && !is_damage_found)
                 continue;
             losses++;
             if (support_vfs_faults.ignores_sync)
@@ -247,17 +250,16 @@ static void frame_torn_within_a_sector_is_ignored(void **state)
     assert_int_equal(__real_pwrite64(file, "torn", 4, 30), 4);
     close(file);
     assert_int_equal(count_recovered(), 1);
+    assert_true(is_damage_found);
 }
 
-static void redo_log_of_another_database_is_ignored(void **state)
+static void redo_log_of_an_earlier_commit_is_ignored(void **state)
 {
     (void)state;
     char path[SUPPORT_DIR_SIZE + 32];
     crash_with_one_frame(STORE_FILE, path);
     assert_int_equal(rename(fixture.path, path), 0); // the later state, which has the frame's writes
     assert_int_equal(count_recovered(), 3);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(count_recovered(), 0);
 }
 
 static void replay_detects_ignored_syncs(void **state)
@@ -380,7 +382,7 @@ int main(void)
         TEST(power_failure_during_recovery_loses_nothing),
         TEST(full_disk_in_the_redo_log_loses_nothing),
         TEST(frame_torn_within_a_sector_is_ignored),
-        TEST(redo_log_of_another_database_is_ignored),
+        TEST(redo_log_of_an_earlier_commit_is_ignored),
         TEST(write_between_queries_costs_one_write_and_one_sync),
         TEST(replay_detects_ignored_syncs),
         TEST(store_opens_after_power_failure),

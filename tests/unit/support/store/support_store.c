@@ -9,6 +9,16 @@
 
 #include <cmocka.h>
 
+#include "node/io/store/database.h"
+
+int support_store_execute(struct support_store *fixture, const char *sql)
+{
+    CLEANUP(database_deinit) struct database database = {0};
+    assert_int_equal(database_connect(&database, fixture->path, &fixture->options), 0);
+    assert_int_equal(database_execute(&database, sql), 0);
+    return sqlite3_changes(database.connection);
+}
+
 void support_store_init(struct support_store *fixture)
 {
     *fixture = (struct support_store){0};

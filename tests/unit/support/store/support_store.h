@@ -40,6 +40,9 @@ void support_store_open(struct support_store *fixture); // fails the test on err
 void support_store_close(struct support_store *fixture);
 void support_store_deinit(struct support_store *fixture);
 
+// Runs SQL on the closed store. Returns the number of rows that the last statement changed.
+int support_store_execute(struct support_store *fixture, const char *sql);
+
 // Waits for the next event and updates the fixture. Fails the test after ten minutes without one.
 void support_store_wait(struct support_store *fixture, struct event *ret_event);
 // Assigns the next ticket to the write and submits it.
