@@ -300,13 +300,18 @@ static void storage_changed(struct core *core, enum event_storage storage)
     fleet_dirty(&core->fleet);
 }
 
-// Notes the store's report, and logs the first deletion for lack of space on each day.
+// Notes the store's report, and logs a recent repair, and the first deletion for lack of space on each day.
 static void store_space_changed(struct self *self, const struct event_store_space *space)
 {
     const int64_t day_ms = INT64_C(24) * 3600 * 1000;
     if (self->store_space.size_max_bytes &&
         space->dropped_ms / day_ms != self->store_space.dropped_ms / day_ms) {
         const struct reason reason = reason_make(REASON_LOG_STORE_AT_LIMIT, space->size_max_bytes / 1024);
+        outbox_notice(&self->outbox, EFFECT_WARNING, "%s", reason_text(reason.packed).text);
+        event_log_write(self, NULL, NULL, reason.packed);
+    }
+    if (space->repaired_ms != self->store_space.repaired_ms && self->wall_ms - space->repaired_ms < day_ms) {
+        const struct reason reason = reason_make(REASON_LOG_STORAGE_REPAIRED, space->repaired_ms);
         outbox_notice(&self->outbox, EFFECT_WARNING, "%s", reason_text(reason.packed).text);
         event_log_write(self, NULL, NULL, reason.packed);
     }

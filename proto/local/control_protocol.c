@@ -114,6 +114,9 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(55, struct control_status, voters.needed),
     CODEC_ANY(56, struct control_status, voters.available),
     CODEC_ANY(57, struct control_status, voters.is_pending),
+    CODEC_ANY(60, struct control_status, storage_repaired_ms),
+    CODEC_ANY(61, struct control_status, storage_lost_ms),
+    CODEC_ANY(62, struct control_status, is_storage_unprotected),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {
@@ -433,6 +436,7 @@ static const struct codec_field METRICS_FIELDS[] = {
     CODEC_ANY(16, struct control_metrics, storage_bytes),
     CODEC_ANY(17, struct control_metrics, storage_max_bytes),
     CODEC_ANY(18, struct control_metrics, disk_free_bytes),
+    CODEC_ANY(40, struct control_metrics, storage_repaired_ms),
     CODEC_ANY(19, struct control_metrics, takeovers),
     CODEC_ANY(20, struct control_metrics, rejected),
     CODEC_PARTS(21, struct control_metrics, outcomes, outcome_count, METRICS_ROW_COUNT_MAX,

@@ -195,10 +195,12 @@ struct control_status {
     enum member_confined confined;
     const char *confinement_missing; // the protections that the sandbox lacks, as text for people, or ""
     enum member_storage storage;
-    uint64_t storage_max_bytes; // size limit of the database
-    int64_t history_dropped_ms; // when history was last deleted for lack of space, or 0
-    uint64_t keep_ms;           // `agent --keep-for`, or 0
-    uint32_t keep_runs;         // `agent --keep-runs`, or 0
+    uint64_t storage_max_bytes;                   // size limit of the database
+    int64_t history_dropped_ms;                   // when history was last deleted for lack of space, or 0
+    int64_t storage_repaired_ms, storage_lost_ms; // these three are as in struct event_store_space
+    bool is_storage_unprotected;
+    uint64_t keep_ms;   // `agent --keep-for`, or 0
+    uint32_t keep_runs; // `agent --keep-runs`, or 0
     uint64_t generation;
     uint64_t up_ms;
     const char *const *listen; // addresses
@@ -476,6 +478,7 @@ struct control_metrics {
     enum member_storage storage;
     // Storage used, its limit, and free disk space; all 0 if not yet measured
     uint64_t storage_bytes, storage_max_bytes, disk_free_bytes;
+    uint64_t storage_repaired_ms; // Unix time, or 0
     uint64_t takeovers, rejected;
     const struct control_count *outcomes; // number of times that each outcome has occurred
     size_t outcome_count;

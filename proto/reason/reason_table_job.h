@@ -113,6 +113,7 @@
         "earlier runs stay open until the nodes that may have run them answer[, such as {node}]") \
     ROW(OPEN_LIST_FULL, OTHER, "too many are open to list them all, so some may get no record") \
     ROW(MAY_HAVE_RUN, OTHER, "may have run on a node that has not answered[, such as {node}]") \
+    ROW(OUTCOME_DAMAGED, OTHER, "unknown whether it ran: damaged storage may have lost its record") \
     ROW(OUTCOME_UNKNOWN, OTHER, \
         "unknown whether it ran: the nodes that could know did not come back[, such as {node}]") \
     /* Why no node is eligible */ \

@@ -145,6 +145,13 @@
         "[, which needs {needed_kib:number} KiB free]") \
     ROW(FINDING_DISK_FAILED, OTHER, \
         "disk writes are failing: this node schedules no runs; replace the disk") \
+    ROW(FINDING_STORAGE_LOST_HISTORY, OTHER, \
+        "damaged storage was repaired at {at:time}: all jobs were kept, but runs, output, events and " \
+        "one-off work from before may be missing, and no peer is online to restore them") \
+    ROW(FINDING_STORAGE_LOST_JOBS, OTHER, \
+        "damaged storage was repaired at {at:time}: jobs, changes to them and history may be missing, and " \
+        "no peer is online to restore them[; lost jobs: {jobs}]") \
+    ROW(LOG_STORAGE_REPAIRED, OTHER, "damaged storage was repaired at {at:time}; the disk may be failing") \
     ROW(FINDING_RUNNER_FAILED, OTHER, \
         "no job can start on this node because the runner cannot write its journal; check the disk of the " \
         "node's directory, then restart the agent") \

@@ -39,6 +39,7 @@ enum {
     // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
     CURSOR_AHEAD_MS = 15000,
     EXPEL_ADVICE_MS = 3600 * 1000, // expelling cannot be undone, so it is not suggested for a shorter outage
+    STORAGE_LOSS_MS = 24 * 3600 * 1000, // a loss through damage needs attention for this long
 };
 
 struct found {
@@ -603,6 +604,19 @@ static void find_quarantined(const struct api *api, struct found *found)
     }
 }
 
+// Reports what a repair has lost, unless peers are there to send it again.
+static void find_storage_loss(const struct api *api, struct found *found)
+{
+    const struct event_store_space *store = &api->self->store_space;
+    if (!store->lost_ms || llabs(api->self->clock.system_ms - store->lost_ms) >= STORAGE_LOSS_MS ||
+        fleet_has_other_peer(api->fleet))
+        return;
+    add_problem(found, about_node(api, &api->self->id),
+                store->may_lack_jobs
+                    ? reason_make(REASON_FINDING_STORAGE_LOST_JOBS, store->lost_ms, store->lost_jobs)
+                    : reason_make(REASON_FINDING_STORAGE_LOST_HISTORY, store->lost_ms));
+}
+
 static void find_own(const struct api *api, struct found *found)
 {
     const struct control_problem own = about_node(api, &api->self->id);
@@ -660,6 +674,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
         return;
     find_own(api, &found);
     find_quarantined(api, &found);
+    find_storage_loss(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
     find_dead(api, &found);

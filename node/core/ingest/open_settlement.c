@@ -117,6 +117,13 @@ static int64_t low_water_ms(const struct job *job, const struct answer *answer)
     return MAX_OF(job->low_water_ms, answer->history_end.deleted_ms);
 }
 
+// Returns true if the row is another node's task of a per-node job, which says nothing about this node's.
+static bool is_foreign_task(const struct ingest *ingest, const struct job *job,
+                            const struct history_item *due)
+{
+    return job->spec.is_per_node && !node_id_equal(&due->key.target, &ingest->self->id);
+}
+
 // --- events and run requests ---
 
 static void settle_cause(struct ingest *ingest, struct job *job, struct open_item *item,
@@ -128,14 +135,15 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
     // The run for an expired cause below the mark may have been deleted, which counts like finding it
     bool is_found = item->first_ms <= low_water_ms(job, answer) && ingest->self->wall_ms > item->last_ms;
     for (size_t i = 0; i < answer->history.count; i++)
-        is_found |= strcmp(answer->history.items[i].job, job->name) == 0;
+        is_found |= strcmp(answer->history.items[i].job, job->name) == 0 &&
+                    !is_foreign_task(ingest, job, &answer->history.items[i]);
     // If it has not run, a former owner can only wait for it to run or expire. The wait doubles with the age
     // of the cause, whatever prompts the reviews.
     if (state == EVIDENCE_KNOWN)
         item->query_ms = MIN_OF(2 * ingest->self->wall_ms - item->first_ms, item->last_ms + GRACE_MS);
     if (!is_found && state == EVIDENCE_ABANDONED)
         schedule_close(ingest->schedule, job, &key, LEDGER_LOST,
-                       reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job)).packed);
+                       evidence_why_unknown(ingest->jobs, job).packed);
     else if (!is_found && state == EVIDENCE_KNOWN && ingest->self->wall_ms > item->last_ms + GRACE_MS)
         schedule_close(ingest->schedule, job, &key, LEDGER_MISSED,
                        key.trigger == OCCURRENCE_RUN_REQUEST ? REASON_CONST(NO_NODE_FOR_REQUEST)
@@ -171,7 +179,7 @@ static const struct history_item *find_newest(const struct ingest *ingest, const
         if (due->incarnation == job->incarnation && due->key.schedule_version == item->schedule_version &&
             due->key.trigger == item->trigger && hash_is_zero(&due->key.cause) &&
             due->key.due_ms <= item->last_ms && !is_premature(ingest, due) &&
-            (!newest || due->last_due_ms > newest->last_due_ms))
+            !is_foreign_task(ingest, job, due) && (!newest || due->last_due_ms > newest->last_due_ms))
             newest = due;
     }
     return newest;
@@ -257,8 +265,7 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         !due_next(state.compiled, after_ms, &rest.first_ms)) {
         open_replace(job, item, NULL);
     } else if (evidence_judge(ingest->jobs, job, horizon_ms, rest.last_ms) == EVIDENCE_ABANDONED) {
-        const struct reason reason =
-            reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+        const struct reason reason = evidence_why_unknown(ingest->jobs, job);
         cursor_reset(&state.cursor, after_ms);
         (void)schedule_skip_until(ingest->schedule, job, &state, rest.last_ms,
                                   &(struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed});

@@ -509,8 +509,7 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
     int64_t end_ms = due_blackout_end_ms(due, key.due_ms);
     const struct job *job = evidence_job(ingest, view);
     const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
-    const struct reason unknown =
-        reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+    const struct reason unknown = evidence_why_unknown(ingest->jobs, job);
     if (evidence_judge(ingest->jobs, job, horizon_ms, key.due_ms) == EVIDENCE_AWAITED)
         return false;
     if (key.due_ms < horizon_ms) {
@@ -559,7 +558,7 @@ static void settle_causes(struct ingest *ingest, const struct item_view *view)
         if (limit) {
             skip = (struct ledger_skip){.status = LEDGER_SKIPPED, .reason = limit};
         } else if (cause->at_ms < horizon_ms) {
-            reason = reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(ingest->jobs, job));
+            reason = evidence_why_unknown(ingest->jobs, job);
             skip = (struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed};
         } else if (cause->is_throttled) {
             reason = reason_make(REASON_EVENT_THROTTLED,

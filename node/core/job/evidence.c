@@ -248,11 +248,25 @@ bool evidence_refresh(const struct jobs *jobs, struct job *job)
 
 // --- judging occurrences ---
 
+// Returns the Unix time before which this node has lost records through damage that no takeover brings back.
+static int64_t damaged_until_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct self *self = jobs->self;
+    if (!self->store_space.lost_ms || (!job->spec.is_per_node && fleet_has_other_peer(jobs->fleet)))
+        return EVIDENCE_COMPLETE;
+    return MIN_OF(self->store_space.lost_ms, to_wall_ms(self, (int64_t)self->booted_ms));
+}
+
+static int64_t wall_horizon_ms(const struct jobs *jobs, const struct job *job, int64_t horizon_ms)
+{
+    return MAX_OF(to_wall_ms(jobs->self, horizon_ms), damaged_until_ms(jobs, job));
+}
+
 int64_t evidence_horizon_ms(const struct jobs *jobs, const struct job *job)
 {
-    return to_wall_ms(jobs->self, is_owned(job)
-                                      ? job->evidence.known.horizon_ms
-                                      : survey_nodes(jobs, job, (struct survey){0}).claim.horizon_ms);
+    return wall_horizon_ms(jobs, job,
+                           is_owned(job) ? job->evidence.known.horizon_ms
+                                         : survey_nodes(jobs, job, (struct survey){0}).claim.horizon_ms);
 }
 
 int64_t evidence_cause_horizon_ms(const struct jobs *jobs, const struct job *job)
@@ -274,9 +288,9 @@ int64_t evidence_query_horizon_ms(const struct jobs *jobs, const struct job *job
 {
     const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.skips_online = true}).claim;
     if (!is_owned(job))
-        return to_wall_ms(jobs->self, own.horizon_ms);
-    return to_wall_ms(
-        jobs->self, MIN_OF(horizon_among(&own, job->evidence.known.lost_ms), job->evidence.known.horizon_ms));
+        return wall_horizon_ms(jobs, job, own.horizon_ms);
+    return wall_horizon_ms(
+        jobs, job, MIN_OF(horizon_among(&own, job->evidence.known.lost_ms), job->evidence.known.horizon_ms));
 }
 
 enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *job, int64_t horizon_ms,
@@ -287,14 +301,22 @@ enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *jo
     if (jobs->self->wall_ms - horizon_ms >= EVIDENCE_WAIT_MS)
         return EVIDENCE_ABANDONED;
     const struct survey survey = survey_nodes(jobs, job, (struct survey){.skips_online = !is_owned(job)});
-    bool is_expelled = at_ms >= to_wall_ms(jobs->self, survey.awaited_ms) &&
-                       at_ms < to_wall_ms(jobs->self, survey.claim.horizon_ms);
-    return is_expelled ? EVIDENCE_ABANDONED : EVIDENCE_AWAITED;
+    bool is_unknowable = at_ms >= to_wall_ms(jobs->self, survey.awaited_ms) &&
+                         at_ms < wall_horizon_ms(jobs, job, survey.claim.horizon_ms);
+    return is_unknowable ? EVIDENCE_ABANDONED : EVIDENCE_AWAITED;
 }
 
 enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
     return evidence_judge(jobs, job, evidence_horizon_ms(jobs, job), at_ms);
+}
+
+struct reason evidence_why_unknown(const struct jobs *jobs, const struct job *job)
+{
+    const char *node = evidence_awaited_name(jobs, job);
+    return !node[0] && damaged_until_ms(jobs, job) != EVIDENCE_COMPLETE
+               ? reason_make(REASON_OUTCOME_DAMAGED)
+               : reason_make(REASON_OUTCOME_UNKNOWN, node);
 }
 
 const char *evidence_awaited_name(const struct jobs *jobs, const struct job *job)

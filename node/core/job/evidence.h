@@ -23,6 +23,9 @@
 // A returning peer brings along events and run requests that its side of a partition has already handled.
 // Those wait until the peer has answered the owner (ownership/takeover_wait.c), although the horizon stays.
 //
+// A node that is alone after damage has cost it records treats its own past like that of an expelled node.
+// So does any such node for a per-node job, which has no takeover.
+//
 // Nothing here is stored. After a restart, the horizon is the time of that restart until peers answer
 // (membership/contact_history.h). A malicious member can report no horizon, which allows a duplicate run, or
 // a late one, which at worst postpones occurrences from before the takeover.
@@ -31,6 +34,7 @@
 
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
+#include "proto/reason/reason.h"
 
 struct job;
 struct jobs;
@@ -98,6 +102,8 @@ enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, 
 bool evidence_has_records(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 // Returns true if `node` came into contact so recently that the job's replicas may not have noticed it yet.
 bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const struct node_id *node);
+// Returns the reason with which to close an occurrence in the state EVIDENCE_ABANDONED.
+struct reason evidence_why_unknown(const struct jobs *jobs, const struct job *job);
 // Returns the name of a node that may know more about the job, or "" if there is none.
 const char *evidence_awaited_name(const struct jobs *jobs, const struct job *job);
 

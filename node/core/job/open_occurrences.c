@@ -79,8 +79,6 @@ static bool is_obsolete(const struct job *job, const struct open_item *item)
     if (item->trigger != OCCURRENCE_RUN_REQUEST &&
         (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count))
         return true;
-    if (job->spec.is_per_node)
-        return true;
     if (open_is_range(item))
         return false;
     const struct attempts_key key = open_key(item);
@@ -347,8 +345,10 @@ void open_tidy(struct jobs *jobs, struct job *job)
     struct open_occurrences *open = job->open;
     if (!open)
         return;
+    // A per-node job has open items only after damage to this node's storage.
+    const int64_t until_ms = job->spec.is_per_node ? evidence_horizon_ms(jobs, job) : INT64_MAX;
     for (size_t i = open->count; i-- > 0;)
-        if (is_obsolete(job, &open->items[i]))
+        if (is_obsolete(job, &open->items[i]) || open->items[i].first_ms >= until_ms)
             open_replace(job, &open->items[i], NULL);
     if (open->is_unwritten)
         write_list(jobs, job);

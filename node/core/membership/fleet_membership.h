@@ -134,6 +134,7 @@ struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id 
 bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id);
 // Returns true if this node is a worker and no peer is online.
 bool fleet_lacks_peer(const struct fleet *fleet);
+bool fleet_has_other_peer(const struct fleet *fleet); // true if another node that is no worker is online
 
 // --- display ---
 

@@ -26,14 +26,18 @@ bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id)
     return node && node->is_worker;
 }
 
+bool fleet_has_other_peer(const struct fleet *fleet)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));)
+        if (!node->is_worker && !node_id_equal(&node->id, &fleet->self->id) &&
+            fleet_is_counted(fleet, &node->id))
+            return true;
+    return false;
+}
+
 bool fleet_lacks_peer(const struct fleet *fleet)
 {
-    if (!fleet_is_worker(fleet, &fleet->self->id))
-        return false;
-    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));)
-        if (!node->is_worker && fleet_is_counted(fleet, &node->id))
-            return false;
-    return true;
+    return fleet_is_worker(fleet, &fleet->self->id) && !fleet_has_other_peer(fleet);
 }
 
 enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id)

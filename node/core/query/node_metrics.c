@@ -86,6 +86,7 @@ static struct control_metrics node_metrics(const struct ingest *ingest)
                                     .storage_bytes = ingest->report.size_bytes,
                                     .storage_max_bytes = ingest->report.size_max_bytes,
                                     .disk_free_bytes = ingest->report.free_bytes,
+                                    .storage_repaired_ms = (uint64_t)self->store_space.repaired_ms,
                                     .takeovers = self->metrics.takeovers,
                                     .rejected = self->rejected,
                                     .late_counts = self->metrics.late_counts,

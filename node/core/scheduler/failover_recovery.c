@@ -414,9 +414,8 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     if (state == EVIDENCE_AWAITED)
         open_note_waiting(job);
     else
-        schedule_close(
-            schedule, job, &due->key, LEDGER_LOST,
-            reason_make(REASON_OUTCOME_UNKNOWN, evidence_awaited_name(schedule->jobs, job)).packed);
+        schedule_close(schedule, job, &due->key, LEDGER_LOST,
+                       evidence_why_unknown(schedule->jobs, job).packed);
     return true;
 }
 

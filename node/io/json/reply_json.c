@@ -81,6 +81,9 @@ static void describe_status(struct object out, const void *item)
     object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), status->storage);
     object_count(out, "storage_max_bytes", status->storage_max_bytes);
     object_time(out, "history_dropped", status->history_dropped_ms);
+    object_time(out, "storage_repaired", status->storage_repaired_ms);
+    object_time(out, "storage_lost", status->storage_lost_ms);
+    object_bool(out, "storage_unprotected", status->is_storage_unprotected);
     object_count_if(out, "keep_for_ms", status->keep_ms > 0, status->keep_ms);
     object_count_if(out, "keep_runs", status->keep_runs > 0, status->keep_runs);
     object_count(out, "generation", status->generation);

@@ -34,6 +34,8 @@ static const struct advice {
     {REASON_FINDING_NODE_RUNNER_FAILED, "node", "katydid status", true},
     {REASON_FINDING_DISK_FULL, "disk", NULL, false},
     {REASON_FINDING_DISK_FAILED, "disk", NULL, false},
+    {REASON_FINDING_STORAGE_LOST_HISTORY, "disk", NULL, false},
+    {REASON_FINDING_STORAGE_LOST_JOBS, "disk", NULL, false},
     {REASON_FINDING_RUNNER_FAILED, "disk", NULL, false},
     {REASON_FINDING_ZONE_DATA_DIFFERS, "zone", NULL, false},
     {REASON_FINDING_CLOCK_UNTRUSTED, "clock", "katydid clock", false},

@@ -98,6 +98,24 @@ static void print_dropped(const struct control_status *status)
                print_size(status->storage_max_bytes).text);
 }
 
+// Mentions a repair in the last week, and storage in which damage could go unnoticed or cost jobs.
+static void print_damage(const struct control_status *status)
+{
+    const int64_t week_ms = INT64_C(7) * 24 * 3600 * 1000,
+                  age_ms = status->wall_ms - status->storage_repaired_ms;
+    if (status->storage_repaired_ms && age_ms < week_ms) {
+        putchar('\n');
+        print_line("This node repaired damaged storage %s ago%s. Its disk may be failing.",
+                   print_duration(MAX_OF(age_ms / 1000, 1) * 1000).text,
+                   status->storage_lost_ms == status->storage_repaired_ms ? "" : " and lost nothing");
+    }
+    if (status->is_storage_unprotected) {
+        putchar('\n');
+        print_line("This node lacks the disk space to guard its database against damage; free some, then run "
+                   "`katydid restart`.");
+    }
+}
+
 // ---- the fleet ----
 
 struct job_entry { // a failed job with its last status, or an upcoming one with its due time
@@ -315,6 +333,7 @@ int commands_status(const struct command_line *line)
     } else {
         print_overview(&reply.is.status, &client, until_ms);
         print_dropped(&reply.is.status);
+        print_damage(&reply.is.status);
         if (command_line_has(line, "node"))
             print_node(&reply.is.status, stored_bytes(client.directory));
     }
