@@ -71,14 +71,6 @@ set_source_files_properties(${cold_sources} PROPERTIES COMPILE_OPTIONS "${KATYDI
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
-# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/os/idle_memory.h).
-set(packaging "${CMAKE_SOURCE_DIR}/tools/packaging")
-set(ordering "LINKER:--symbol-ordering-file=${packaging}/idle.txt,--no-warn-symbol-ordering")
-check_linker_flag(C "${ordering}" orders_functions)
-if(orders_functions)
-    target_link_options(katydid PRIVATE "${ordering}" "LINKER:--script=${packaging}/cold.ld")
-    set_target_properties(katydid PROPERTIES LINK_DEPENDS "${packaging}/idle.txt;${packaging}/cold.ld")
-endif()
 
 include(install)
 

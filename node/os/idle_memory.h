@@ -6,7 +6,7 @@
 //
 // Most code runs once or rarely, but its pages and their neighbours stay mapped. Code pages are therefore
 // released periodically. They remain in the page cache, where the kernel reclaims them first, and fault back
-// in when used. Packaged builds group the hot code together (tools/check-idle).
+// in when used.
 #ifndef NODE_OS_IDLE_MEMORY_H
 #define NODE_OS_IDLE_MEMORY_H
 

@@ -24,6 +24,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 import ad_hoc  # noqa: E402
 import at_most_once  # noqa: E402
 import batches  # noqa: E402
+import budgets  # noqa: E402
 import failover  # noqa: E402
 import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
@@ -373,7 +374,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
-         "metered": metered.measure, "scale": scale.measure,
+         "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
          "outbound": failover.measure_outbound, "drain": failover.measure_drain}
 
