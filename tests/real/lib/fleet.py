@@ -90,6 +90,7 @@ def report(test, what, value, unit="", goal=""):
 class Node:
     def __init__(self, fleet, name, index):
         self.agent_options = []  # for every start of the agent
+        self.binary = None  # the program of this host, if not BINARY
         self.fleet, self.name, self.index = fleet, name, index
         self.address, self.prefix = fleet.network.add(index)
         self.listen = self.address
@@ -104,7 +105,7 @@ class Node:
     # ---- command line ----
 
     def command(self, *arguments):
-        return [*self.prefix, BINARY, "--dir", self.directory, *arguments]
+        return [*self.prefix, self.binary or BINARY, "--dir", self.directory, *arguments]
 
     def run(self, *arguments, status=DONE, stdin="", timeout=120):
         """Runs a katydid command and returns the completed process. `status` is the expected exit status, or None
@@ -206,7 +207,7 @@ class Node:
 
     def find_network_process(self):
         """Returns the pid of the network process, or None while it is being restarted."""
-        own = os.path.realpath(BINARY)
+        own = os.path.realpath(self.binary or BINARY)
         for pid in processes.children_of(self.runner):
             if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in HELPERS:
                 return pid
@@ -296,16 +297,18 @@ class Fleet:
             self.nodes[name] = Node(self, name, len(self.nodes) + 1)
         return self.nodes[name]
 
-    def first_node(self, name="one"):
+    def first_node(self, name="one", binary=None):
         """Creates a single-node fleet, starts its agent and returns the node."""
         node = self.node(name)
+        node.binary = binary
         node.init()
         node.start()
         return node
 
-    def join(self, name, through, *options, start=True):
+    def join(self, name, through, *options, start=True, binary=None):
         """Adds a node using an invite token from the node `through`, and returns the new node."""
         node = self.node(name)
+        node.binary = binary
         token = through.run("invite", *options).stdout
         node.run("join", "-", "--name", name, stdin=token)
         if start:
