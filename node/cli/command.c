@@ -64,13 +64,18 @@ bool command_option_is_named(const struct command_option *option, struct bytes n
            (option->alias && bytes_equal(name, bytes_of_text(option->alias)));
 }
 
+static bool is_spelled(const struct command_option *option, const char *word)
+{
+    if (strncmp(word, "--", 2) == 0)
+        return command_option_is_named(option, bytes_of(word + 2, strcspn(word + 2, "=")));
+    return option->letter && strcmp(word, (char[]){'-', option->letter, 0}) == 0;
+}
+
 const struct command_option *command_find_option(const struct command *command, const char *word)
 {
     const struct command_option *option;
-    if (strncmp(word, "--", 2) != 0)
-        return NULL;
     for (size_t i = 0; (option = command_option_at(command, i)); i++)
-        if (command_option_is_named(option, bytes_of(word + 2, strcspn(word + 2, "="))))
+        if (is_spelled(option, word))
             return option;
     return command == &command_global ? NULL : command_find_option(&command_global, word);
 }
@@ -82,6 +87,8 @@ char *command_option_describe(const struct command_option *option)
     if (option->default_text)
         buffer_add_format(&text, " (default: %s)", option->default_text);
     buffer_add_text(&text, option->is_repeatable ? "; may be repeated" : "");
+    if (option->letter)
+        buffer_add_format(&text, "; short: -%c", option->letter);
     if (option->alias)
         buffer_add_format(&text, "; alias: --%s", option->alias);
     buffer_add_u8(&text, 0);

@@ -33,6 +33,7 @@ struct command_option {
     const char *alias;   // alternative spelling of `name`, or NULL
     const char *heading; // if set, the help starts a new option group with this heading
     bool is_repeatable;
+    char letter; // a flag's short form, like 'n' for -n, or 0
 };
 
 struct command_line;
@@ -76,7 +77,7 @@ const char *command_find_heading(const struct command_table *table, const struct
 const struct command_option *command_option_at(const struct command *command, size_t index);
 // Returns true if `name` is the option's name or alias.
 bool command_option_is_named(const struct command_option *option, struct bytes name);
-// Finds "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones.
+// Finds "-n", "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones.
 // Abbreviated names are not accepted, because adding an option could change what an abbreviation in a script
 // means.
 const struct command_option *command_find_option(const struct command *command, const char *word);

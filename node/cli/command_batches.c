@@ -11,6 +11,10 @@ static const struct command_option SUBMIT[] = {
     {"tasks", "FILE",
      .help = "one task per line, as a JSON object with any of args, priority, length and demand; - reads "
              "standard input"},
+    {"stdin", "TEXT|-",
+     .help = "text for the standard input of every task; - passes on standard input, up to 31 KiB"},
+    {"no-stdin", NULL, .help = "ignore standard input; otherwise input that no option reads is an error",
+     .letter = 'n'},
     {"within", "DUR", .help = "give up the tasks that have not started after this long; at most 7d",
      .default_text = "3d"},
     {"wait", NULL, .help = "then wait for the batch, as `katydid wait` does"},

@@ -97,6 +97,9 @@ static const struct command_option RUN[] = {
 };
 
 static const struct command_option EXEC[] = {
+    {"no-stdin", NULL, .help = "do not read standard input", .letter = 'n'},
+    {"stdin", "TEXT|-",
+     .help = "pass this text instead; - reads standard input however long it takes, even from a terminal"},
     {"within", "DUR", .help = "also run on offline nodes that return within this time; at most 7d"},
     {"time-limit", "DUR", .help = "stop the command after this long; at most 7d", .default_text = "1h",
      .alias = "timeout"},
@@ -110,7 +113,7 @@ static const struct command_option EXEC[] = {
 static const struct command_option *exec_option(size_t index)
 {
     static const char NAMES[] =
-        "shell,script,user,directory,env,env-file,secret,secret-file,stdin,where,not-node,node,workers,when,"
+        "shell,script,user,directory,env,env-file,secret,secret-file,where,not-node,node,workers,when,"
         "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
         "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit";
     static struct job_keys_subset subset = {.names = NAMES};
@@ -211,6 +214,7 @@ static const struct command COMMANDS[] = {
         "run a command once on all matching nodes", .example = "exec --where role=device -- cat /etc/version",
         .takes_rest = true, COMMAND_OPTIONS(EXEC), .more_options = exec_option,
         .details =
+            "Piped or redirected standard input, up to 31 KiB, is signed with the command and passed to it. "
             "Prints the output as it arrives, once for all nodes on which it is the same. Ctrl-C cancels the "
             "command. Exits with 0 if it succeeded on every node, with 5 if it succeeded on the online nodes "
             "but others are offline or output is missing, with 4 if no node matches, and otherwise with 1."),

@@ -144,6 +144,8 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(80, struct control_member, is_tcp_only),
     CODEC_ANY(81, struct control_member, lacks_zones),
     CODEC_ANY(430, struct control_member, is_worker),
+    CODEC_ID_OR_ZERO(680, struct control_member, features),
+    CODEC_ANY(681, struct control_member, has_unknown_features),
 };
 
 static const struct codec_field JOB_FIELDS[] = {

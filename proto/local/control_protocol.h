@@ -248,6 +248,8 @@ struct control_member {
     const char *via; // name of the relay for CONTROL_PATH_RELAYED, otherwise ""
     enum profile profile;
     uint64_t idle_bytes_per_day; // expected traffic while no job runs; set only for the local node
+    struct features features;
+    bool has_unknown_features; // no alive record of the node has arrived
 };
 
 struct control_job {

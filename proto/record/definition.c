@@ -267,6 +267,9 @@ static void definition_check(struct codec *codec, void *out)
                     trigger->kind != DEFINITION_STREAM || trigger == definition_find_stream(definition));
     }
     codec_check(codec, !definition->event_input || !definition->standard_input);
+    if (definition->binary_input.size)
+        codec_check(codec, transient_is_job(definition->name) && !definition->event_input &&
+                               !definition->standard_input);
     codec_check(codec, !definition->webhook.gateways || definition->webhook.port >= LIMIT_WEBHOOK_PORT_MIN);
     codec_check(codec, !definition->group.name[0] == !definition->group.limit);
     codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
@@ -329,6 +332,7 @@ static const struct codec_field FIELDS[] = {
                 struct definition_secret, &SECRET),
     CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ANY(39, struct definition, event_input),
+    CODEC_BYTES(680, struct definition, binary_input, LIMIT_DEFINITION_SIZE_MAX),
 
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),

@@ -237,6 +237,9 @@ struct definition {
     size_t secret_count;
     const char *standard_input; // text for stdin, or NULL for /dev/null
     bool event_input; // pass the triggering event's data on stdin; cannot be combined with standard_input
+    // Data for stdin that is not text, instead of the two above. Only a transient job can have it, since job
+    // files cannot express it. `needs` then lists FEATURES_BINARY_STDIN.
+    struct bytes binary_input;
 
     struct conditions when;
     struct labels where;

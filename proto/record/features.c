@@ -2,11 +2,11 @@
 
 #include "proto/record/definition.h"
 
-static const char *const SUPPORTED[] = {
+static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
 #ifdef KATYDID_TESTING
-    "test-feature",
+                                        "test-feature",
 #endif
-    NULL};
+                                        NULL};
 
 _Static_assert(COUNT_OF(SUPPORTED) - 1 <= FEATURES_COUNT_MAX, "an alive record must hold all features");
 

@@ -2,14 +2,15 @@
 //
 // Decoders skip unknown fields, so a later version lists a feature in a definition's `needs` if ignoring it
 // would run the job incorrectly. Each node announces its features in its alive record, and a node that lacks
-// one is not eligible to own or run the job. This version supports none, except that KATYDID_TESTING builds
-// support `test-feature`.
+// one is not eligible to own or run the job. KATYDID_TESTING builds also support `test-feature`.
 #ifndef PROTO_RECORD_FEATURES_H
 #define PROTO_RECORD_FEATURES_H
 
 #include <stdint.h>
 
 struct definition;
+
+#define FEATURES_BINARY_STDIN "binary-stdin" // since 1.0.1: definition.binary_input
 
 enum { FEATURES_COUNT_MAX = 32 };
 

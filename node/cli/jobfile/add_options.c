@@ -11,6 +11,7 @@
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
@@ -218,6 +219,25 @@ int add_options_read(const struct command_line *line, const struct job_file_node
         if (is_enabled(line, before, key))
             RETURN_IF_ERROR(add_key(line, key, arena, map));
     return add_command(line, !before, arena, map);
+}
+
+int add_options_read_input(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+{
+    struct bytes input = {0};
+    if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
+        return print_usage("standard input would be lost, so nothing was changed; add `--stdin -` to store "
+                           "it in the job, or `</dev/null` to ignore it");
+    if (!standard_input_is_requested(line))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(standard_input_read(line, arena, &input));
+    if (!name_is_text(input, SIZE_MAX))
+        return print_usage("--stdin -: a job's input must be UTF-8 text; encode it, for example with base64");
+    struct job_file_node *literal = job_file_map(arena);
+    job_file_set(arena, literal, "text", job_file_scalar(arena, (const char *)input.data));
+    for (size_t i = 0; i < map->count; i++)
+        if (strcmp(map->entries[i].key, "stdin") == 0)
+            map->entries[i].value = literal;
+    return COMMAND_DONE;
 }
 
 struct add_options_key add_options_key_of(const char *option)

@@ -17,6 +17,10 @@ struct preview;
 // `before` is NULL. Returns a command_status and prints errors to stderr.
 int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map) WARN_UNUSED;
+// For a lasting job, after add_options_read(): replaces the value of `--stdin -` with the text on standard
+// input, and refuses input that no option reads. Returns a command_status.
+int add_options_read_input(const struct command_line *line, struct arena *arena,
+                           struct job_file_node *map) WARN_UNUSED;
 
 // Collects every --OPTION K=V into a map and stores it under the key `option`, unless it is empty. Returns a
 // command_status and prints errors to stderr.

@@ -328,7 +328,8 @@ const struct job_key job_keys[] = {
      OPTION("secret-file", "[VAR=]NAME", "set the variable VAR, by default NAME_FILE, to the path of a file "
             "in memory that holds this secret", REPEATABLE)},
     {"stdin", NULL, TYPE(TEXT, LIMIT_DEFINITION_SIZE_MAX),
-     OPTION("stdin", "TEXT|event", "text for standard input; the word event passes the data of the "
+     OPTION("stdin", "TEXT|event", "text for standard input, which `--stdin -` reads from a pipe or file; "
+            "the word event passes the data of the "
             "triggering event", .default_text = "empty"),
      JOB_KEY_PER_JOB, .read = read_stdin, .print = print_stdin},
     {"stdin", "text", JOB(TEXT, standard_input, LIMIT_DEFINITION_SIZE_MAX),

@@ -87,6 +87,8 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     yaml_writer_value(out, name);
     buffer_add_text(out, ":\n");
     print_webhook(&definition->webhook, out);
+    if (definition->binary_input.size)
+        buffer_add_format(out, "    # stdin: %zu bytes of binary data\n", definition->binary_input.size);
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key)) {
         value.size = 0;
         if (key->trigger)

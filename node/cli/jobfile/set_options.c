@@ -121,7 +121,8 @@ static int read_changes(const struct command_line *line, const struct job_file_n
             zoned.values[i] = line->values[i];
         zoned.values[line->value_count] = (struct command_value){&ZONE, zone->text};
     }
-    return add_options_read(&zoned, job, arena, changes);
+    RETURN_IF_ERROR(add_options_read(&zoned, job, arena, changes));
+    return add_options_read_input(line, arena, changes);
 }
 
 static int change(const struct command_line *line, struct arena *arena, struct job_file_node *job)

@@ -22,6 +22,8 @@ static void add_member(struct demand_nodes *nodes, const struct control_member *
         .name = arena_text(arena, bytes_of_text(member->name)),
         .self = member->self,
         .is_worker = member->is_worker,
+        .features = member->features,
+        .has_unknown_features = member->has_unknown_features,
         .labels = {copy(arena, labels->items, labels->count, sizeof *labels->items), labels->count},
         .capacity = {copy(arena, capacity->items, capacity->count, sizeof *capacity->items),
                      capacity->count}};

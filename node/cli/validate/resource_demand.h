@@ -9,8 +9,9 @@
 
 #include "node/cli/client/session.h"
 
-struct demand_nodes {               // cache of the fleet's nodes; starts zeroed, filled on first use
-    struct control_member *members; // owned; only name, self, is_worker, labels and capacity are set
+struct demand_nodes { // cache of the fleet's nodes; starts zeroed, filled on first use
+    struct control_member
+        *members; // owned; only name, self, is_worker, features, labels and capacity are set
     size_t count, capacity;
     struct arena arena; // memory that `members` points into
     bool is_loaded;

@@ -169,6 +169,10 @@ void api_member_reply(struct api *api, uint64_t client, const struct directory_n
     if (member && member->clone.ip_size && members_is_live(member))
         address_print(&member->clone, copy);
     reply.is.member.clone_address = copy;
+    const struct features *features = fleet_features(api->fleet, &node->id);
+    if (features)
+        reply.is.member.features = *features;
+    reply.is.member.has_unknown_features = !features;
     answer_reply(api->answers, client, &reply);
 }
 

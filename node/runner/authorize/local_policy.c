@@ -270,7 +270,8 @@ static bool allows(const struct policy *policy, const struct definition *definit
     for (size_t i = 0; i < definition->secret_count; i++)
         evaluate(&evaluation, SUBJECT_ENV, definition->secrets[i].variable);
     evaluate(&evaluation, SUBJECT_DIRECTORY, definition->directory);
-    evaluate(&evaluation, SUBJECT_STDIN, definition->standard_input ? "text" : NULL);
+    evaluate(&evaluation, SUBJECT_STDIN,
+             definition->standard_input || definition->binary_input.size ? "text" : NULL);
     evaluate(&evaluation, SUBJECT_STDIN, definition->event_input ? "event" : NULL);
     if (evaluation.denial.packed[0])
         *ret_reason = evaluation.denial;

@@ -76,6 +76,8 @@ static struct hash hash_command(const struct definition *definition)
         add_optional_text(&hasher, definition->secrets[i].name);
         hasher_add_u64(&hasher, definition->secrets[i].is_file);
     }
+    if (definition->binary_input.size)
+        hasher_add(&hasher, definition->binary_input.data, definition->binary_input.size);
     return hasher_finish(&hasher);
 }
 

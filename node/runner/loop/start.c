@@ -18,6 +18,8 @@
 
 static struct bytes input_of(const struct check *check)
 {
+    if (check->definition.binary_input.size)
+        return check->definition.binary_input;
     if (check->definition.standard_input)
         return bytes_of_text(check->definition.standard_input);
     return check->definition.event_input ? check_event_data(check) : (struct bytes){0};

@@ -34,7 +34,7 @@ class Exec(fleet_case.FleetCase):
 
     def start(self, *options):
         process = subprocess.Popen(self.a.command("exec", *fleet.USER, *options), env=self.fleet.environment,
-                                   stdout=subprocess.PIPE, text=True)
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.kill)
         return process
 
@@ -154,6 +154,19 @@ class Exec(fleet_case.FleetCase):
         metrics = http_client.by_agent(self.a).fetch("/metrics")[2].decode()
         self.assertIn("plain", metrics)
         self.assertNotIn(name, metrics)
+
+    def test_mistyped_nodes(self):
+        self.fleet.join("database", self.a, "--label", "role=store", start=False)
+        for command in ("exec", "submit"):
+            for status, text, *options in ((4, "mean database?", "--not-node", "databse"), (4, "mean database?", "--node", "Database"),
+                                           (4, "katydid members", "--not-node", "database", "--not-node", "unheard-of"),
+                                           (4, "mean role=store?", "--where", "role=stor"), (2, "--node", "--node", ""),
+                                           (2, "--not-node", "--not-node", ""), (2, "--not-node", "--not-node", "a,database"),
+                                           (2, "--not-node", "--not-node", "data*")):
+                self.assertIn(text, self.a.run(command, *fleet.USER, *options, "--", "true", status=status).stderr)
+        self.assertEqual((self.a.runs(), self.a.ask("batches")["items"]), ([], []))
+        self.exec("--not-node", "database", "--", "true")
+        self.a.run("submit", *fleet.USER, "--where", "role=*", "--", "true")
 
     def test_refusals(self):
         for status, text, *options in ((4, "no node matches", "--where", "role=none"), (4, "no node matches", "--node", "x"),

@@ -14,6 +14,7 @@
 #include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/options/option.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
@@ -25,6 +26,7 @@ enum {
     CHUNK_RESERVED_SIZE = 256, // for the name and the version of a chunk, which are added last
     LOCK_WAIT_MS = 60000,
     LOCK_POLL_MS = 10,
+    INPUT_WAIT_MS = 5000, // for a pipe to show whether it carries input
 };
 
 struct submission {
@@ -219,6 +221,21 @@ static int read_definition(struct submission *submission, struct definition *ret
     return COMMAND_DONE;
 }
 
+// Input may be meant as a list of tasks or as data for each of them, so an option must say which.
+static int read_input(struct submission *submission, struct definition *common)
+{
+    static const char ADVICE[] =
+        "add `--each-line -` for one task per line, `--stdin -` to pass it to every task, or -n to ignore it";
+    if (standard_input_is_requested(submission->line))
+        return transient_run_read_input(submission->line, common, &submission->arena);
+    const enum standard_input_state state = standard_input_peek(submission->line, INPUT_WAIT_MS);
+    if (state == STANDARD_INPUT_UNREAD)
+        return print_usage("standard input would be lost, so nothing was submitted; %s", ADVICE);
+    if (state == STANDARD_INPUT_SILENT)
+        print_notice("standard input is open but silent, and is not read; %s", ADVICE);
+    return COMMAND_DONE;
+}
+
 // Locks the agent's directory, so that concurrent submissions through this node get different task numbers.
 // Returns the descriptor to close, or -1 if the directory is not readable. No task is lost without the lock.
 static int lock_numbers(const struct client *client)
@@ -255,6 +272,7 @@ int commands_submit(const struct command_line *line)
     RETURN_IF_ERROR(submission_init(&submission, line, name ? name : generated.text));
     RETURN_IF_ERROR(read_definition(&submission, &common));
     RETURN_IF_ERROR(task_input_read(line, &common, &submission.arena, &tasks));
+    RETURN_IF_ERROR(read_input(&submission, &common));
     RETURN_IF_ERROR(session_open_signing(line, &submission.session));
     RETURN_IF_ERROR(transient_run_fit(&submission.session, &common, &submission.arena));
     common.batch.total_count = (uint32_t)tasks.count;

@@ -3,8 +3,6 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/calendar/trigger_error.h"
@@ -168,19 +166,6 @@ static bool uses_arguments(const char *shell)
     return false;
 }
 
-// Returns true if unread data was piped or redirected to this very command. Input that the parent process
-// shares, as in a `while read` loop, is meant for the parent.
-static bool has_own_input(void)
-{
-    struct stat own, parent;
-    int size = 0;
-    if (isatty(STDIN_FILENO) || ioctl(STDIN_FILENO, FIONREAD, &size) != 0 || size <= 0 ||
-        fstat(STDIN_FILENO, &own) != 0)
-        return false;
-    return stat(print_format("/proc/%d/fd/0", (int)getppid()).text, &parent) != 0 ||
-           own.st_dev != parent.st_dev || own.st_ino != parent.st_ino;
-}
-
 void task_input_notice_unused(const struct command_line *line, const struct definition *definition,
                               struct input_tasks tasks)
 {
@@ -189,9 +174,7 @@ void task_input_notice_unused(const struct command_line *line, const struct defi
         has_arguments |= tasks.items[i].item.arguments.size > 0;
     for (size_t i = 0; i < line->rest_count; i++)
         has_placeholder |= strstr(line->rest[i], "{}") != NULL;
-    if (!command_line_has(line, "each-line") && !command_line_has(line, "tasks") && has_own_input())
-        print_notice("standard input was not read; for one task per line, add --each-line -");
-    else if (has_arguments && definition->shell && !uses_arguments(definition->shell))
+    if (has_arguments && definition->shell && !uses_arguments(definition->shell))
         print_notice("the --shell command does not mention the tasks' arguments; use \"$1\" or \"$@\"");
     else if (has_arguments && has_placeholder)
         print_notice("%s", PLACEHOLDER_ADVICE);

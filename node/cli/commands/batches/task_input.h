@@ -20,8 +20,7 @@ struct input_tasks {
 // demand that a line leaves out. Returns a command_status, and prints an error that names the line.
 int task_input_read(const struct command_line *line, const struct definition *defaults, struct arena *arena,
                     struct input_tasks *ret_tasks) WARN_UNUSED;
-// Prints a notice if input seems not to reach the command as the user meant. Never reads standard input. Call
-// it late, so that the writer of a pipe has had time to start.
+// Prints a notice if the tasks' arguments seem not to reach the command as the user meant.
 void task_input_notice_unused(const struct command_line *line, const struct definition *definition,
                               struct input_tasks tasks);
 

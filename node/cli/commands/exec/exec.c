@@ -6,6 +6,7 @@
 #include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/options/option.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/secret_warnings.h"
 #include "node/os/clock.h"
@@ -181,6 +182,8 @@ int commands_exec(const struct command_line *line)
     struct transient_span span;
     RETURN_IF_ERROR(read_definition(line, &arena, &definition));
     RETURN_IF_ERROR(read_span(line, &definition, &span));
+    if (standard_input_is_requested(line) || standard_input_is_available(line))
+        RETURN_IF_ERROR(transient_run_read_input(line, &definition, &arena));
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(transient_run_fit(&session, &definition, &arena));
     RETURN_IF_ERROR(exec_nodes_select(&nodes, &definition));

@@ -48,6 +48,7 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
     if (!name_split_job(name, job->definition.namespace_name, job->definition.name))
         return COMMAND_USAGE;
     RETURN_IF_ERROR(add_options_read(line, NULL, arena, map));
+    RETURN_IF_ERROR(add_options_read_input(line, arena, map));
     if (!job_schema_read(map, &context, arena, job, &error))
         return add_options_print_error(&error);
     return COMMAND_DONE;

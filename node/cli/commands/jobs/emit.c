@@ -8,6 +8,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/options/option.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -42,6 +43,8 @@ static int read_data(const struct command_line *line, struct buffer *data)
         buffer_add_text(data, text);
     else if (path || dash)
         RETURN_IF_ERROR(job_set_read_text(path ? path : dash, data));
+    else if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
+        print_notice("standard input is not read; to send it as the event's data, put - after the name");
     if (data->size > LIMIT_EVENT_DATA_SIZE_MAX)
         return print_failure(
             "event data is limited to %d bytes; store larger data where the job can fetch it",

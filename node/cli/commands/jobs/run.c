@@ -19,6 +19,7 @@
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/options/option.h"
 #include "node/cli/options/run_options.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/cli/output/wrap.h"
@@ -405,6 +406,8 @@ int commands_run(const struct command_line *line)
         (command_line_has(line, "wait") || command_line_has(line, "chain") || command_line_has(line, "from")))
         return print_usage("--print-records cannot be combined with --wait or --from");
     RETURN_IF_ERROR(read_within(line, &within_ms)); // a usage error needs no agent
+    if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
+        print_notice("standard input is not passed to the job; use --data, or `katydid exec`");
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
     RETURN_IF_ERROR(run_request_prepare(line, &session, &request));
     RETURN_IF_ERROR(run_options_read(line, &session, &options, &request));

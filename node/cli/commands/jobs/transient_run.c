@@ -6,11 +6,14 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/jobfile/add_options.h"
+#include "node/cli/options/standard_input.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/node_selection.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 #include "proto/record/change_records.h"
+#include "proto/record/features.h"
 
 int transient_run_read(const struct command_line *line, const char *namespace_name,
                        const struct job_file_node *map, struct arena *arena,
@@ -23,6 +26,8 @@ int transient_run_read(const struct command_line *line, const char *namespace_na
     };
     struct job_schema_job job = {0};
     struct job_file_error error;
+    if (command_line_has(line, "stdin") && command_line_has(line, "no-stdin"))
+        return print_usage("--stdin and --no-stdin cannot be used together");
     if (!name_is_valid(bytes_of_text(namespace_name)))
         return print_usage("`%.70s` is not a valid namespace; use letters, digits and . _ -", namespace_name);
     snprintf(job.definition.namespace_name, NAME_SIZE, "%s", namespace_name);
@@ -35,13 +40,35 @@ int transient_run_read(const struct command_line *line, const char *namespace_na
     return COMMAND_DONE;
 }
 
+int transient_run_read_input(const struct command_line *line, struct definition *definition,
+                             struct arena *arena)
+{
+    static const char *const NEEDS[] = {FEATURES_BINARY_STDIN};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct bytes input = {0};
+    RETURN_IF_ERROR(standard_input_read(line, arena, &input));
+    definition->standard_input = NULL;
+    if (!name_is_text(input, SIZE_MAX)) {
+        assert(!definition->need_count);
+        definition->binary_input = input;
+        definition->needs = NEEDS;
+        definition->need_count = COUNT_OF(NEEDS);
+    } else if (input.size) { // every version can run this
+        definition->standard_input = (const char *)input.data;
+    }
+    definition_encode(definition, &body);
+    return body.size > STANDARD_INPUT_SIZE_MAX ? standard_input_refuse_size() : COMMAND_DONE;
+}
+
 int transient_run_fit(struct session *session, struct definition *definition, struct arena *arena)
 {
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {.omits_worker_advice = true};
     RETURN_IF_ERROR(sign_fit_definition(&session->signer, definition, arena));
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
     RETURN_IF_ERROR(nodes_fit_pin(session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(session, definition));
-    return demand_check(session, definition);
+    RETURN_IF_ERROR(node_selection_check(session, definition, &nodes));
+    return demand_check_among(session, definition, &nodes);
 }
 
 void transient_run_define(struct session *session, struct definition *definition, const char *prefix,

@@ -8,7 +8,8 @@
 // Starts three nodes. Only those in the bit set `newer` support the feature of test builds.
 static struct sim *begin(uint64_t seed, unsigned newer)
 {
-    if (!features_of_build().tags[0])
+    if (definition_find_unmet_need(
+            &(struct definition){.needs = (const char *[]){"test-feature"}, .need_count = 1}))
         skip(); // a release build has no feature that a node could lack
     struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
     for (size_t i = 0; i < sim->node_count; i++) {

@@ -1,0 +1,15 @@
+// node_selection.h - checks the nodes that `exec` and `submit` select, before anything is signed.
+//
+// A job may name a node that joins later. One-off work starts at once, so an unknown name is a mistake, and a
+// mistyped exclusion would run the command on the very node that was to be spared.
+#ifndef NODE_CLI_VALIDATE_NODE_SELECTION_H
+#define NODE_CLI_VALIDATE_NODE_SELECTION_H
+
+#include "node/cli/validate/resource_demand.h"
+
+// Returns a command_status: COMMAND_NOT_FOUND for a name or label that no node has, and COMMAND_FAILED if
+// selected nodes are known to lack a feature that the definition needs. Fills `nodes` if necessary.
+int node_selection_check(struct session *session, const struct definition *definition,
+                         struct demand_nodes *nodes) WARN_UNUSED;
+
+#endif
