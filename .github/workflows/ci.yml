@@ -33,6 +33,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # real.release_upgrade builds an earlier commit
       - uses: actions/cache@v4
         with:
           path: /var/cache/ccache

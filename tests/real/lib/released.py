@@ -1,0 +1,55 @@
+# released.py - builds a released version of katydid from the repository's history, for tests of mixed fleets:
+#
+#   old = self.fleet.join("old", first, binary=released.binary("1.0.0"))
+#
+# The build has the test hooks, but no optimization and no web page. It is kept in build/released.
+import fcntl
+import os
+import pathlib
+import shutil
+import subprocess
+import unittest
+
+import fleet
+
+COMMITS = {"1.0.0": "e9a30d85f3213251f64c916f01075b9ea3bbfcdc"}
+FOLDER = pathlib.Path(fleet.ROOT, "build", "released")
+
+
+def _run(*command, cwd):
+    answer = subprocess.run(command, cwd=cwd, capture_output=True, text=True, errors="replace", check=False)
+    assert answer.returncode == 0, f"{command}: exit {answer.returncode}\n{answer.stdout[-3000:]}{answer.stderr[-3000:]}"
+
+
+def _has_history(commit):
+    if not os.path.exists(os.path.join(fleet.ROOT, ".git")):
+        return False
+    # Exit status 1 means that the object is missing. Other errors must fail the test, which `git archive` does.
+    return subprocess.run(["git", "cat-file", "-e", commit], cwd=fleet.ROOT, check=False).returncode != 1
+
+
+def _build(commit, program):
+    source = FOLDER / "source"
+    shutil.rmtree(source, ignore_errors=True)
+    source.mkdir()
+    _run("git", "archive", f"--output={source}/tree.tar", commit, cwd=fleet.ROOT)
+    _run("tar", "-xf", "tree.tar", cwd=source)
+    _run("cmake", "-B", "build", "-GNinja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-O0 -w -pipe",
+         "-DCMAKE_C_COMPILER_LAUNCHER=", "-DKATYDID_TESTING=ON", "-DKATYDID_TESTS=OFF", "-DKATYDID_PAGE=OFF", cwd=source)
+    _run("ninja", "-C", "build", f"-j{os.environ.get('KATYDID_PARALLEL', os.cpu_count())}", "katydid", cwd=source)
+    (source / "build" / "katydid").rename(program)
+    shutil.rmtree(source)
+
+
+def binary(version):
+    """Returns the path of that version's program. Skips the calling test if the tree lacks the commit."""
+    commit, program = COMMITS[version], FOLDER / f"katydid-{version}"
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    with open(FOLDER / "lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not program.exists():
+            if not _has_history(commit):
+                raise unittest.SkipTest(f"{version} is built from commit {commit[:8]}, which needs a clone with the "
+                                        "full git history (git fetch --unshallow)")
+            _build(commit, program)
+    return str(program)
