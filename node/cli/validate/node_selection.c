@@ -51,7 +51,13 @@ static int check_features(const struct signer *signer, const struct definition *
     for (size_t i = 0; i < nodes->count; i++) {
         const struct control_member *member = &nodes->members[i];
         const char *missing = features_find_missing(&member->features, definition);
-        if (missing && !member->has_unknown_features && demand_may_run(signer, definition, member)) {
+        if (!missing || !demand_may_run(signer, definition, member))
+            continue;
+        if (member->has_unknown_features) {
+            print_notice("%s is offline and may lack the feature %s; if so, it cannot run the command until "
+                         "it is upgraded",
+                         member->name, missing);
+        } else {
             feature = missing;
             buffer_add_format(&names, " %s", member->name);
         }

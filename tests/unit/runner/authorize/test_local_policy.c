@@ -135,7 +135,7 @@ static void settings_of_an_excepted_command_need_their_own_lines(void **state)
     struct fixture *fixture = *state;
     const struct definition_pair variable = {"BASH_ENV", "/tmp/x"};
     const struct definition_input input = {.variable = "PATH"};
-    struct definition jobs[5];
+    struct definition jobs[6];
     for (size_t i = 0; i < COUNT_OF(jobs); i++)
         jobs[i] = support_definition("job");
     jobs[0].environment = &variable;
@@ -145,6 +145,7 @@ static void settings_of_an_excepted_command_need_their_own_lines(void **state)
     jobs[2].directory = "/srv/a";
     jobs[3].standard_input = "true";
     jobs[4].event_input = true;
+    jobs[5].binary_input = bytes_of("", 1);
     for (size_t i = 0; i < COUNT_OF(jobs); i++) {
         write_policy(fixture, "deny command /bin/false\n");
         assert_true(allows(fixture, &jobs[i]));
