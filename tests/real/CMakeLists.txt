@@ -12,6 +12,8 @@ set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_ATTACKER=$<TARGET_
 set(options_takeover ALONE)
 # This test demands that a failover ends within 15 s. It excuses stalls of the machine, but cannot see a steady overload.
 set(options_chaos ALONE)
+# This test excuses no duplicate during a hot upgrade, and an overload could cause a failover.
+set(options_release_upgrade ALONE)
 
 file(GLOB_RECURSE cases CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" test_*.py)
 foreach(source ${cases})

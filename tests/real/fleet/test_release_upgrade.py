@@ -3,6 +3,7 @@
 # Every command appends its start to a witness file, by which the test judges. A hot upgrade excuses nothing. A stop
 # or kill may repeat only work that was unfinished on that node, and may cost at-most-once runs if the history says so.
 import collections
+import json
 import pathlib
 import subprocess
 import time
@@ -203,6 +204,61 @@ class ReleaseUpgrade(fleet_case.FleetCase):
             self.await_empty(lambda: node.status()["findings"], f"the status of {node} is clean")
         self.check_no_repeats()
         self.report("starts", len(self.starts()))
+
+
+class SmallFleets(fleet_case.FleetCase):
+    def setUp(self):
+        self.old = released.binary("1.0.0")
+        self.witness = pathlib.Path(self.fleet.path("witness"))
+
+    def check_single_node(self, replace):
+        """Without a peer to copy from, only the data directory can supply the jobs and their history."""
+        node = self.fleet.first_node(binary=self.old)
+        command = ("--shell", f"echo $KATYDID_RUN | tee -a {self.witness}")
+        node.add("job", "--at", "now", "--event", "ping", "--busy", "queue", *command)
+        node.run("run", "job", "--wait")
+        node.run("emit", "ping", "--wait")
+        node.run("submit", *fleet.USER, "--batch", "batch", "--wait", *command)
+        fleet.wait_until(lambda: len(node.ended("job", "ok")) == 3, 60, "each cause has run")
+        node.add("last", "--", "true")  # its acknowledgement follows a sync of the results
+        runs, jobs = self.witness.read_text().split(), node.run("export").stdout
+        replace(node)
+        node.run("run", "job", "--wait")
+        node.run("wait", "batch")
+        self.assertEqual(node.run("export").stdout, jobs)
+        self.assertEqual([node.run("logs", run).stdout.strip() for run in runs], runs)
+        self.assertEqual([row["outcome"] for row in node.runs("job")], 4 * ["ok"])
+        self.assertEqual(self.witness.read_text().split()[:-1], runs)
+        self.assertEqual(node.status()["findings"], [])
+
+    def test_single_node_hot(self):
+        def replace(node):
+            node.binary = None
+            node.run("restart")
+        self.check_single_node(replace)
+
+    def test_single_node_killed(self):
+        def replace(node):
+            node.kill()
+            node.binary = None
+            node.start()
+        self.check_single_node(replace)
+
+    def test_unseen_old_node_does_not_run_without_input(self):
+        new = self.fleet.first_node("new")
+        old = self.fleet.join("old", new, binary=self.old, start=False)
+        answer = new.run("--json", "exec", *fleet.USER, "--within", "1h", "--shell", f"cat >{self.witness}.$KATYDID_NODE",
+                         stdin="\0", status=fleet.PARTIAL)
+        self.assertRegex(answer.stderr, "old .* binary-stdin")
+        old.start()
+        fleet.wait_until(lambda: old.ended(json.loads(answer.stdout)["name"]), 60, "old has caught up")
+        old.run("exec", *fleet.USER, "--node", "old", "--", "true")
+        self.assertEqual(self.witness.with_suffix(".new").read_text(), "\0")
+        self.assertFalse(self.witness.with_suffix(".old").exists())
+        old.binary = None
+        old.run("restart")
+        copy = self.witness.with_suffix(".old")
+        fleet.wait_until(lambda: copy.exists() and copy.read_text() == "\0", 60, "the upgraded node gets the input")
 
 
 if __name__ == "__main__":
