@@ -6,7 +6,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/jobfile/add_options.h"
-#include "node/cli/options/standard_input.h"
+#include "node/cli/jobfile/standard_input.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/node_selection.h"
 #include "node/cli/validate/resource_demand.h"

@@ -18,7 +18,7 @@ struct transient_span { // each at most TRANSIENT_SPAN_MS_MAX
 int transient_run_read(const struct command_line *line, const char *namespace_name,
                        const struct job_file_node *map, struct arena *arena,
                        struct definition *ret_definition) WARN_UNUSED;
-// Reads standard input (options/standard_input.h) and makes it the command's, or fails if it does not fit.
+// Reads standard input (jobfile/standard_input.h) and makes it the command's, or fails if it does not fit.
 int transient_run_read_input(const struct command_line *line, struct definition *definition,
                              struct arena *arena) WARN_UNUSED;
 // Checks that the operator may define and start the job and that the fleet can run it, and writes the limits

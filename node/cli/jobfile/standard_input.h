@@ -2,8 +2,8 @@
 //
 // Input is signed with the command that gets it, so it must have ended before anything runs. A slow writer
 // cannot be told from an inherited pipe that never closes; reading therefore fails instead of guessing.
-#ifndef NODE_CLI_OPTIONS_STANDARD_INPUT_H
-#define NODE_CLI_OPTIONS_STANDARD_INPUT_H
+#ifndef NODE_CLI_JOBFILE_STANDARD_INPUT_H
+#define NODE_CLI_JOBFILE_STANDARD_INPUT_H
 
 #include "node/cli/command_line_parser.h"
 #include "proto/base/arena.h"

@@ -1,4 +1,4 @@
-#include "node/cli/options/standard_input.h"
+#include "node/cli/jobfile/standard_input.h"
 
 #include <errno.h>
 #include <fcntl.h>
