@@ -69,6 +69,7 @@ class StandardInput(fleet_case.FleetCase):
     def test_rollout_reaches_an_offline_worker(self):
         self.fleet.join("b", self.a, "--worker")
         fleet.wait_until(lambda: self.a.status()["members"]["alive"] == 2, 60, "b is online")
+        self.check("K exec OPT --node b -- tee out <binary", BINARY)
         self.fleet.node("b").stop()
         fleet.wait_until(lambda: self.a.status()["members"]["dead"], 60, "b is offline")
         self.check("K exec OPT --workers --rolling 1 --within 1h --shell 'cat >>out' <binary", b"old" + BINARY, 5)
