@@ -172,8 +172,8 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
     const int64_t since_ms = MAX_OF(history->count >= limit ? history_time_ms(&history->items[limit - 1]) : 0,
                                     answer->history_end.deleted_ms);
     bool is_any_over = false; // grouping adds a row for each node and run, so it is avoided where possible
-    for (const struct history_item *row = history->items; row < history->items + history->count; row++)
-        is_any_over = is_any_over || has_expired(api, job, row);
+    for (size_t i = 0; i < history->count; i++)
+        is_any_over = is_any_over || has_expired(api, job, &history->items[i]);
     if (!is_any_over)
         return;
     api_group_history(api, answer, history, NULL);
