@@ -8,10 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#pragma weak LLVMFuzzerCustomMutator
+
 enum {
     INPUT_SIZE_MAX = 1 << 20,
-    MUTATION_COUNT = 2000, // per file
-    CUT_COUNT_MAX = 2000,
+    MUTATION_COUNT = 2000, // per file, and at most as many truncations
     EDIT_COUNT_MAX = 4,
     SPAN_SIZE_MAX = 16,
 };
@@ -80,7 +81,9 @@ static void run_mutations(struct replay *replay, size_t original_size)
         size_t size = original_size;
         memcpy(replay->changed, replay->original, size);
         for (size_t edits = 1 + random_below(replay, EDIT_COUNT_MAX); edits && size; edits--)
-            size = edit(replay, size);
+            size = LLVMFuzzerCustomMutator ? LLVMFuzzerCustomMutator(replay->changed, size, INPUT_SIZE_MAX,
+                                                                     (unsigned)random_below(replay, UINT_MAX))
+                                           : edit(replay, size);
         run_copy(replay, replay->changed, size);
     }
 }
@@ -95,8 +98,9 @@ static int run_file(struct replay *replay, const char *path)
     size_t size = fread(replay->original, 1, INPUT_SIZE_MAX, file);
     fclose(file);
     run_copy(replay, replay->original, size);
-    for (size_t cut = 0; cut < size && cut < CUT_COUNT_MAX; cut++)
-        run_copy(replay, replay->original, cut);
+    const size_t cut_count = size < (size_t)replay->mutation_count ? size : (size_t)replay->mutation_count;
+    for (size_t i = 0; i < cut_count; i++)
+        run_copy(replay, replay->original, (size_t)((uint64_t)size * i / cut_count));
     run_mutations(replay, size);
     return 0;
 }

@@ -1,0 +1,84 @@
+// fuzz_stream_command.c - writes to both pipes of a stream command. Each line of the output must be delivered
+// unchanged or counted as too long, and the secret must not reach the log.
+//
+// Input: the pieces to write, separated by form feeds. A piece that begins with + is preceded by nearly as
+// many bytes as a line may have.
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+#include "node/os/process_log.h"
+#include "node/runner/watch/stream_command.h"
+#include "proto/base/text.h"
+#include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/scratch.h"
+
+#define SECRET "hunter2"
+enum { INPUT_SIZE_MAX = 4096 };
+
+void __wrap_process_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+void __wrap_process_log(enum effect_level level, const char *format, ...)
+{
+    char text[2 * STREAM_COMMAND_LINE_SIZE_MAX], line[PROCESS_LOG_SIZE_MAX];
+    FORMAT_TEXT(text, format);
+    const size_t size = process_log_format(level, true, text, line);
+    assert(!strstr(text, SECRET) && !memchr(line, '\033', size) && !memchr(line, '\n', size - 1));
+}
+
+static void check_lines(struct stream_command *command, struct reader written)
+{
+    uint32_t too_long_count = 0;
+    while (written.rest.size) {
+        CLEANUP(buffer_deinit) struct buffer delivered = {0};
+        struct bytes line = scratch_split(&written, '\n');
+        if (line.size > STREAM_COMMAND_LINE_SIZE_MAX) {
+            too_long_count++;
+            continue;
+        }
+        line.size -= line.size && line.data[line.size - 1] == '\r';
+        assert(command->line_count);
+        stream_command_pop(command, &delivered);
+        assert(bytes_equal(buffer_view(&delivered), line));
+    }
+    assert(!command->line_count && !command->lost_count && command->too_long_count == too_long_count);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    CLEANUP(buffer_deinit) struct buffer written = {0};
+    struct reader reader = reader_of(bytes_of(data, MIN_OF(size, (size_t)INPUT_SIZE_MAX)));
+    const struct bytes secret = bytes_of_text(SECRET);
+    struct stream_command command;
+    int output[2], errors[2];
+    if (pipe2(output, O_NONBLOCK) || pipe2(errors, O_NONBLOCK))
+        abort();
+    stream_command_init(&command, "main/a", -1);
+    command.output.fd = output[0];
+    command.errors.fd = errors[0];
+    command.masker = masker_new(&secret, 1);
+    command.forwarder = 1; // keeps the pipes open; unlike `pid`, it gets no signal
+    while (reader.rest.size && written.size < 4 * (size_t)STREAM_COMMAND_LINE_SIZE_MAX) {
+        const size_t begin = written.size;
+        const struct bytes piece = scratch_split(&reader, '\f');
+        if (!piece.size)
+            continue;
+        if (piece.data[0] == '+')
+            buffer_add_format(&written, "%*s", STREAM_COMMAND_LINE_SIZE_MAX - 4, "");
+        buffer_add(&written, piece.data, piece.size);
+        const struct bytes added = bytes_of(written.data + begin, written.size - begin);
+        if (file_write(output[1], added) || file_write(errors[1], added))
+            abort();
+        stream_command_read(&command);
+        assert(!strstr(command.last_error, SECRET));
+    }
+    close(output[1]);
+    close(errors[1]);
+    command.forwarder = 0;
+    command.ending = reason_make(REASON_EXIT, 0, "");
+    stream_command_read(&command);
+    check_lines(&command, reader_of(buffer_view(&written)));
+    stream_command_deinit(&command);
+    return 0;
+}

@@ -1,0 +1,68 @@
+// fuzz_upgrade.c - checks that any upgrade state is either rejected, or passed on unchanged by the next
+// upgrade.
+//
+// The state names processes, descriptors and cgroups. The runner's own cleanup would kill, close and remove
+// them, so this target only frees the memory.
+#include <stdlib.h>
+
+#include "node/runner/upgrade/upgrade_state.h"
+#include "tests/fuzz/fuzz.h"
+
+struct world {
+    struct agent_dir dir;
+    int control, requester;
+    struct processes processes;
+    struct streams streams;
+};
+
+void __wrap_file_close_fd(int *fd);
+void __wrap_file_close_fd(int *fd)
+{
+    *fd = -1;
+}
+
+static void free_world(struct world *world)
+{
+    for (size_t i = 0; i < world->processes.count; i++) {
+        output_filter_close(world->processes.items[i]->filter);
+        buffer_deinit(&world->processes.items[i]->values);
+        free(world->processes.items[i]);
+    }
+    for (size_t i = 0; i < world->streams.count; i++) {
+        struct streams_item *item = world->streams.items[i];
+        item->command.pid = item->command.forwarder = 0;
+        item->command.parent_death = (struct parent_death){0};
+        stream_command_deinit(&item->command);
+        for (size_t k = 0; k < item->open_count; k++)
+            buffer_deinit(&item->open[k].text);
+        free(item->open);
+        free(item);
+    }
+    output_filter_close_set(&world->processes.filters);
+    free(world->streams.items);
+    free(world->processes.items);
+    free(world->processes.shared.tree.dying);
+    free(world);
+}
+
+static bool pass_on(struct bytes input, struct buffer *out)
+{
+    struct world *world = base_alloc(1, sizeof *world);
+    const struct upgrade_state state = {&world->dir, &world->control, &world->requester, &world->processes,
+                                        &world->streams};
+    const bool is_valid = upgrade_state_decode(input, &state);
+    if (is_valid)
+        upgrade_state_encode(&state, out);
+    free_world(world);
+    return is_valid;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    CLEANUP(buffer_deinit) struct buffer first = {0}, second = {0};
+    if (!pass_on(bytes_of(data, size), &first))
+        return 0;
+    const bool is_valid = pass_on(buffer_view(&first), &second);
+    assert(is_valid && bytes_equal(buffer_view(&first), buffer_view(&second)));
+    return 0;
+}
