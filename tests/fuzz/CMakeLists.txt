@@ -48,7 +48,7 @@ target_link_libraries(fuzz_edits PRIVATE fuzz_script)
 target_link_libraries(fuzz_runner PRIVATE fuzz_script)
 
 # Each target says why it replaces these functions.
-target_link_options(fuzz_edits PRIVATE LINKER:--wrap=sim_jobs_is_due
+target_link_options(fuzz_edits PRIVATE
     LINKER:--wrap=sim_check_stepped,--wrap=sim_check_requested,--wrap=sim_check_denied,--wrap=sim_group_started)
 target_link_options(fuzz_runner PRIVATE LINKER:--wrap=account_find)
 target_link_options(fuzz_stream_command PRIVATE LINKER:--wrap=process_log)

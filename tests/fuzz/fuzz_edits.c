@@ -28,12 +28,6 @@ WITHOUT(sim_check_requested)
 WITHOUT(sim_check_denied)
 WITHOUT(sim_group_started)
 
-bool __wrap_sim_jobs_is_due(void);
-bool __wrap_sim_jobs_is_due(void)
-{
-    return true;
-}
-
 // Delivers a record as from a peer, which unlike a client may send any version of a job.
 static void deliver(struct sim_node *node, const struct sim_record *record, bool is_history)
 {

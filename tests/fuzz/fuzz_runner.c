@@ -184,6 +184,7 @@ static void try_start(struct world *world)
                                                          .started_ms = context.wall_ms}};
         struct environment environment;
         check_allowed(world, &check);
+        check_charge(&check, &world->runner.rate_limit);
         start_cause_describe(&check, &environment);
         environment_deinit(&environment);
         if (journal_start(&world->runner.journal, &entry, &check.key))
@@ -237,5 +238,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     script_deinit(script);
     table_deinit(&world->table);
     zone_files_deinit(&world->runner.zones);
+    rate_limit_deinit(&world->runner.rate_limit);
     return 0;
 }
