@@ -233,11 +233,12 @@ static bool read_filter(struct reader *reader, struct processes *processes)
 {
     struct output_filter *filter = output_filter_decode(&processes->filters, reader);
     struct processes_run *run = filter ? processes_find(processes, &filter->run) : NULL;
-    if (run)
+    const bool is_valid = run && !run->filter;
+    if (is_valid)
         run->filter = filter;
     else
         output_filter_close(filter);
-    return run != NULL;
+    return is_valid;
 }
 
 static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state)
