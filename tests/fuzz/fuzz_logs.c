@@ -24,7 +24,7 @@ static void count_leftover(void *count, const struct journal_leftover *leftover)
     ++*(size_t *)count;
 }
 
-// The following functions load a log, compact it, and return how many items it holds.
+// The following functions load a log, let it be compacted, and return a number that sums up its content.
 
 static size_t load_journal(int directory)
 {
