@@ -1,10 +1,12 @@
 // fuzz_edits.c - applies a script of signed records and requests (script.h) to a simulated fleet: three peers
 // and a worker. Each input gets a new fleet.
 //
-//     wait        lets time pass                 restart  cuts the node's power, while `ms` pass on all
-//     clocks partition   isolates the node, or heals    start    delivers a request to the job's webhook
+//     wait       lets time pass
+//     restart    cuts the node's power, and sets all clocks ahead by `ms`
+//     partition  isolates the node, or heals the network if the node is isolated
+//     start      delivers a request to the job's webhook
 //
-// No node may crash, spin or break an invariant of the simulator. Every request must be answered. In the end,
+// No node may crash, spin or start an attempt twice. Every request must be answered. In the end,
 // all nodes must have the same table, and must have compiled the triggers that are in it.
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_receive.h"
