@@ -8,10 +8,15 @@
 #include "node/cli/output/arena_text.h"
 #include "proto/base/text.h"
 #include "proto/local/control_protocol.h"
-#include "proto/local/control_protocol.pb-c.h"
-#include "proto/record/change_records.pb-c.h"
-#include "proto/record/definition.pb-c.h"
-#include "proto/record/ledger_records.pb-c.h"
+
+// The generated structs stay private to the codecs; a script knows the messages by reflection only.
+extern const ProtobufCMessageDescriptor katydid__definition__definition__descriptor;
+extern const ProtobufCMessageDescriptor katydid__change__pause__descriptor;
+extern const ProtobufCMessageDescriptor katydid__change__delete__descriptor;
+extern const ProtobufCMessageDescriptor katydid__change__run_request__descriptor;
+extern const ProtobufCMessageDescriptor katydid__change__event__descriptor;
+extern const ProtobufCMessageDescriptor katydid__ledger__results__descriptor;
+extern const ProtobufCMessageDescriptor katydid__control__request__descriptor;
 
 #define ACTION_ROW(member)                                                                                   \
     {.name = #member, .type = PROTOBUF_C_TYPE_INT64, .offset = offsetof(struct script_action, member)},

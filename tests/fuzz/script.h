@@ -52,8 +52,11 @@ extern const struct script_verb_row script_verbs[SCRIPT_VERB_COUNT];
     FIELD(trigger)                                                                                           \
     FIELD(due_ms)                                                                                            \
     FIELD(cause)                                                                                             \
-    FIELD(record) FIELD(definition) FIELD(retry) FIELD(targeted) FIELD(task) FIELD(task_count) FIELD(change) \
-        FIELD(clock_offset_ms) FIELD(zone_shift_ms) FIELD(position)
+    FIELD(record)                                                                                            \
+    FIELD(definition)                                                                                        \
+    FIELD(retry)                                                                                             \
+    FIELD(targeted)                                                                                          \
+    FIELD(task) FIELD(task_count) FIELD(change) FIELD(clock_offset_ms) FIELD(zone_shift_ms) FIELD(position)
 #define SCRIPT_ACTION_MEMBER(name) int64_t name;
 
 struct script_action {
