@@ -47,7 +47,7 @@ void sim_authorize_open(struct sim_runner *runner)
     if (SIM_IS_TINY) { // as on a very small disk
         struct journal *journal = &runner->real->journal;
         journal->compact_at_bytes = journal->budget.journal_bytes = 1024;
-        journal->budget.remembered_start_count = 2;
+        journal->guard.disk_count_max = 2;
     }
     sim_processes_synced(runner); // opening a log syncs it
     runner->real->tokens = CHECK_RATE_BURST * UINT64_C(1000);
