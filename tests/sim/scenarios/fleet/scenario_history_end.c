@@ -100,7 +100,10 @@ static void size_limit_shortens_the_longest_history_for_good(void **state)
     scenario_until(sim, "2026-09-22 12:30:05");
     const int64_t before = number_of(small, BEATS), output = number_of(small, OUTPUT);
     const uint64_t size_bytes = (uint64_t)number_of(small, "PRAGMA page_count") * DATABASE_PAGE_SIZE;
-    assert_int_equal(prune_sweep(&small->disk.database, size_bytes, &dropped), 0);
+    struct prune_progress progress = {0};
+    do
+        assert_int_equal(prune_sweep(&small->disk.database, &progress, size_bytes, &dropped), 0);
+    while (progress.is_unfinished);
     const int64_t after = number_of(small, BEATS);
     assert_in_range(after, 200, before - 100);
     assert_int_equal(number_of(small, "SELECT COUNT(*) FROM item WHERE job = 'main/rare'"), 4);
