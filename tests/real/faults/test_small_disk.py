@@ -69,9 +69,11 @@ class SmallDisk(fleet_case.FleetCase):
         large = self.fleet.first_node("large")
         small = self.fleet.join("small", large, start=False)
         small.start("--keep-runs", "4")
-        large.add("job", "--every", "3000d", "--node", "large", "--", "echo", "done")
-        for _ in range(12):
-            large.run("run", "job", "--wait")
+        large.add("first", "--every", "3000d", "--node", "large", "--", "true")  # a manual run is kept with its request
+        large.add("job", "--after", "first", "--node", "large", "--", "echo", "done")
+        for count in range(1, 13):
+            large.run("run", "first", "--wait")
+            fleet.wait_until(lambda: len(large.runs("job")) == count, 60, "the job has run")
         fleet.wait_until(lambda: "--keep-runs" in small.run("runs", "job").stderr, 150, "the history is pruned")
         small.stop()
         small.start("--keep-runs", "4")  # the other replica offers its history again

@@ -118,6 +118,8 @@ static void a_request_whose_outcome_was_deleted_does_not_run_again(void **state)
     assert_int_equal(prune_plan(database, "main/on-request", 0, 4, &task), 0);
     while (!prune_is_done(&task))
         assert_int_equal(prune_step(database, &task), 0);
+    assert_true(count(sim->nodes[0], MANUAL) > 0); // kept with its request; 1.0.0 would have deleted it
+    assert_int_equal(database_execute(database, "DELETE FROM item WHERE cause IS NOT NULL"), 0);
     assert_int_equal(count(sim->nodes[0], MANUAL), 0);
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);
