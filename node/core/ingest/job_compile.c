@@ -259,6 +259,18 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_ALERT));
 }
 
+// Forgets the tasks that other nodes have claimed for themselves. They passed for tasks of a rollout, and a
+// per-node job will not track their results.
+static void forget_foreign_tasks(const struct ingest *ingest, struct job *job)
+{
+    for (size_t i = job->attempts.count; i-- > 0;) {
+        const struct attempts_row due = job->attempts.items[i];
+        if (due.attempt_count && !retired_concerns(ingest, &due.key.target) &&
+            node_id_equal(&due.attempts[0].epoch.node, &due.key.target))
+            attempts_remove(&job->attempts, &due.key);
+    }
+}
+
 // If the new definition switches the job between running on every node and having a single owner, gives up
 // this node's ownership and its unstarted attempts. Ownership acquired in one mode is not valid in the other.
 static void update_spread(struct ingest *ingest, struct job *job, const struct definition *definition)
@@ -269,6 +281,8 @@ static void update_spread(struct ingest *ingest, struct job *job, const struct d
     takeover_drop(ingest->takeovers, job);
     if (job->spec.is_per_node)
         outcomes_end_per_node(job);
+    else
+        forget_foreign_tasks(ingest, job);
 }
 
 // Passes over the due times up to the stamp `since`, because the schedule did not apply on this node then.
@@ -296,7 +310,8 @@ static bool has_schedule(const struct ingest *ingest, const struct job *job, str
 
 // Returns the stamp up to which this node has followed the job's new schedule before, or 0. A concurrent edit
 // or a revocation can undo the edit or deletion that ended a schedule. Its past must not be caught up then.
-static uint64_t followed_until(const struct job *job, const struct definition *definition)
+static uint64_t followed_until(const struct ingest *ingest, const struct job *job,
+                               const struct definition *definition)
 {
     const struct table_record *active = job->row->active;
     bool is_back = definition->schedule_version < job->spec.schedule_version;
@@ -305,6 +320,10 @@ static uint64_t followed_until(const struct job *job, const struct definition *d
         is_back |= record != active && record->schedule_tag == active->schedule_tag;
         if (record->kind == TABLE_RECORD_DELETE && record->incarnation == active->incarnation + 1)
             deleted = record->stamp;
+        // A revocation has voided a concurrent `add`, and with it this node's memory of its own tasks.
+        if (job->spec.is_per_node && !job->spec.schedule_version && record->kind == TABLE_RECORD_DEFINITION &&
+            record->incarnation == active->incarnation && !table_record_counts(record))
+            return stamp_of_wall_ms(ingest->self->wall_ms);
     }
     return deleted ? deleted : is_back && job->spec.schedule_version ? job->spec.since : 0;
 }
@@ -317,13 +336,18 @@ static void hold_past(struct ingest *ingest, struct job *job)
     if (job->spec.is_per_node || job->ownership.role == OWNER_STATE_NONE ||
         stamp_wall_ms(job->spec.since) > wall_ms - EVIDENCE_RETURN_MS)
         return;
-    for (size_t i = 0; i < job->trigger_count; i++)
-        open_hold_until(ingest->jobs, job, &job->triggers[i], wall_ms);
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        if (!state->end_period_ms)
+            open_hold_until(ingest->jobs, job, state, wall_ms);
+        else if (state->cursor.decided_ms + state->end_period_ms < wall_ms)
+            cursor_merge(&state->cursor, wall_ms); // a run of the fixed delay may have ended just now
+    }
 }
 
 static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
-    const uint64_t followed = followed_until(job, definition);
+    const uint64_t followed = followed_until(ingest, job, definition);
     job->spec.schedule_version = definition->schedule_version;
     job->spec.schedule_tag = job->row->active->schedule_tag;
     job->spec.signed_since = definition->since;

@@ -97,7 +97,10 @@ static void raise_decided(struct retired_item *item, size_t trigger, int64_t dec
         item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
 }
 
-static void add_item(struct ingest *ingest, const struct retired_item *fields, const struct job *job)
+// `selected_ms` is the time of the last edit that may have added this node to a per-node schedule, or 0.
+// Unless the node has a cursor that says otherwise, it has missed nothing before then.
+static void add_item(struct ingest *ingest, const struct retired_item *fields, const struct job *job,
+                     int64_t selected_ms)
 {
     struct retired_schedules *retired = &ingest->retired;
     struct retired_item item = *fields;
@@ -112,7 +115,8 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
     if (item.until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
-        item.decided_ms[i] = item.since_ms;
+        item.decided_ms[i] =
+            is_present || !ingest->self->is_ready ? item.since_ms : MAX_OF(item.since_ms, selected_ms);
         if (!is_present || i >= job->trigger_count)
             continue;
         const int64_t decided_ms = open_decided_ms(job, &job->triggers[i]);
@@ -203,7 +207,7 @@ static void add_unknown(struct ingest *ingest, const struct table_job *row, cons
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
     if (item.until_ms > item.since_ms)
-        add_item(ingest, &item, NULL);
+        add_item(ingest, &item, NULL, 0);
 }
 
 // Records the job's schedules that were replaced or deleted. The definitions are visited newest first. The
@@ -244,7 +248,7 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
             item.is_end_unknown |= is_after_gap;
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
-                add_item(ingest, &item, job);
+                add_item(ingest, &item, job, item.is_per_node ? stamp_wall_ms(definition.nodes_since) : 0);
             else
                 reinstate(&ingest->retired, &item);
             until_ms = MIN_OF(until_ms, item.since_ms);

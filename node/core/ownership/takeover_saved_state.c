@@ -29,12 +29,6 @@ void takeover_write_promise(struct takeovers *takeovers, const struct job *job)
     write_meta(takeovers, job->name, buffer_view(&value));
 }
 
-void takeover_forget(struct takeovers *takeovers, const struct job *job)
-{
-    if (job->ownership.promised.number)
-        write_meta(takeovers, job->name, (struct bytes){0});
-}
-
 static int compare(const void *element, const void *name)
 {
     return strcmp(((const struct takeover_promise *)element)->job, name);
@@ -52,6 +46,20 @@ static void hold_promise(struct takeovers *takeovers, const char *name, const st
         SORTED_INSERT(takeovers->promises, takeovers->promise_count, takeovers->promise_capacity, at);
     *promise = *loaded;
     snprintf(promise->job, sizeof promise->job, "%s", name);
+}
+
+void takeover_forget(struct takeovers *takeovers, const struct job *job)
+{
+    const struct table_job *row = jobs_row(takeovers->jobs, job->name);
+    const struct takeover_promise promise = {.incarnation = job->incarnation,
+                                             .epoch = job->ownership.promised};
+    if (!promise.epoch.number)
+        return;
+    // If a revocation has voided the job, another key's definition of the same incarnation may follow.
+    if (row && row->record_count && row->incarnation < job->incarnation)
+        hold_promise(takeovers, job->name, &promise);
+    else
+        write_meta(takeovers, job->name, (struct bytes){0});
 }
 
 // Marks the deferred takeover requests that were waiting for this job's definition, so that only those need

@@ -78,7 +78,7 @@ static int load_meta(struct result_set *set)
                      "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) "  \
                      "FROM ("                                                                                \
                      "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM    \
-                     ") d))"
+                     " AND (r.first - i.first) % i.step = 0) d))"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
 // time.

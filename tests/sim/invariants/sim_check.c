@@ -388,6 +388,8 @@ static enum sim_exemption excuse_denial(const struct sim_node *node, const struc
         return EXEMPT_DENIED_EDITED;
     if (SIM_IS_TINY && reason_code(denied->reason) == REASON_OLDER_THAN_JOURNAL)
         return EXEMPT_TINY_JOURNAL;
+    if (sim->jobs->lacks_secret && reason_code(denied->reason) == REASON_SECRET_UNKNOWN)
+        return EXEMPT_DENIED_NO_SECRET;
     if (is_clock_off(node))
         return EXEMPT_DENIED_CLOCK_OFF;
     if (node->has_lost_data)

@@ -9,6 +9,7 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
     [EXEMPT_DENIED_CLOCK_OFF] = "denial: the node's clock is far off or was just set",
     [EXEMPT_DENIED_LOST_DATA] = "denial: the node's database has lost records",
     [EXEMPT_DENIED_TIME_UNKNOWN] = "denial: most clocks of the fleet may be wrong",
+    [EXEMPT_DENIED_NO_SECRET] = "denial: the operator has not stored the job's secret",
     [EXEMPT_ATTEMPT_LOST] = "same attempt twice: the first died with its runner",
     [EXEMPT_ATTEMPT_FLEET_TIME] = "same attempt twice: wrong clock, and the database has lost records",
     [EXEMPT_DUPLICATE_EARLY] = "duplicate: a clock that was ahead started the first run",

@@ -109,6 +109,7 @@ struct sim_name { // the latest signed state of a job
 };
 
 struct sim_jobs {
+    bool lacks_secret; // the operator has signed a job that needs a secret, and has not stored the secret
     struct sim_name *names;       // owned
     struct sim_version *versions; // owned
     struct sim_signed *signed_;   // owned

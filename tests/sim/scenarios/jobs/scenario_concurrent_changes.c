@@ -72,6 +72,7 @@ static void put_definition(struct trial *trial, struct sim_node *node, struct de
     struct sim_jobs *jobs = trial->sim->jobs;
     struct sim_record record = {0};
     definition->authority_number = 3;
+    jobs->lacks_secret |= definition->secret_count > 0;
     record.id = support_sign_definition(key_at(trial, node), definition, &record.envelope);
     *APPEND(jobs->signed_, jobs->signed_count, jobs->signed_capacity) =
         (struct sim_signed){.id = record.id.hash,
@@ -315,12 +316,13 @@ static void check_row(const struct control_reply *reply, void *context)
         trial->open_ms = run->due_ms;
 }
 
-// Returns true if the winning settings select no node. Claimed runs then wait for one, as after any edit.
+// Returns true if the winning settings select no node or need voters. Claimed runs then wait, as after any
+// edit.
 static bool is_blocked(const struct sim *sim)
 {
     const struct jobs *jobs = &sim->nodes[0]->core->jobs;
     const struct job *reference = jobs_find(jobs, "main/reference");
-    return reference && !jobs_next_node(jobs, reference, NULL);
+    return reference && (reference->spec.is_at_most_once || !jobs_next_node(jobs, reference, NULL));
 }
 
 // Checks the history. A claim of a deleted job counts as abandoned only after three minutes.
@@ -369,6 +371,9 @@ static void concurrent_operations_merge_to_a_working_job(void **state)
     size_t failed_count = 0;
     for (size_t i = 0; i < count; i++)
         failed_count += !run_case(&samples, first + i, count == 1);
+    static const size_t ONCE_FAILED[] = {448, 674, 699, 760, 792, 1161, 1174};
+    for (size_t i = 0; !cases && i < COUNT_OF(ONCE_FAILED); i++)
+        failed_count += !run_case(&samples, ONCE_FAILED[i], false);
     job_samples_deinit(&samples);
     assert_int_equal(failed_count, 0);
 }
