@@ -31,6 +31,7 @@ enum { MACHINES = 100 };
 static void see_each_other(struct sim *sim)
 {
     uint64_t verified_before = sim->signature_count, took_ms = wait_for(sim, scenario_all_connected, NULL);
+    sim_run(sim, SECONDS(1)); // a node can be seen alive before its record arrives
     double verified = (double)(sim->signature_count - verified_before) / (MACHINES * (MACHINES - 1));
     print_message("all connected after %llu ms; each node verified %.2f records per peer\n",
                   (unsigned long long)took_ms, verified);
