@@ -81,7 +81,8 @@ static const struct history_item *choose_due(struct api *api, const struct answe
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         const struct history_run *run = history_deciding_run(due);
-        if (!run || !may_have_output(api, answer, due, run))
+        const bool is_retried_task = run && due->is_task && run->attempt > 1;
+        if (!run || !(is_retried_task || may_have_output(api, answer, due, run)))
             continue;
         while (due->is_task)
             due--;
