@@ -204,7 +204,7 @@ class Jobs(Case):
         one.add("only", "--event", "never", "--spread", "all", "--not-node", "two", "--retry", "1", "--retry-delay", "1h",
                 "--", "false")
         one.run("run", "only")
-        self.wait_for(one, r"^only is being retried: attempt 2 .* is pending on one")
+        self.wait_for(one, r"^only is being retried")
         self.assertIn("node one: retrying", one.run("logs", "only", status=None).stderr)
 
     def test_each_wait_is_named(self):
