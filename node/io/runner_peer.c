@@ -2,8 +2,11 @@
 
 #include <unistd.h>
 
-// Maximum frames read per loop iteration, so that the runner cannot starve other I/O
-enum { BATCH_FRAME_COUNT = 256 };
+#include "node/os/clock.h"
+
+// Limits on reading frames in one loop iteration, so that the runner cannot starve other I/O. A count is not
+// enough: the end of each short run starts the next, and takes long to handle if thousands are waiting.
+enum { BATCH_FRAME_COUNT = 256, BATCH_MS = 20 };
 
 static void update_poll(struct runner_peer *peer);
 
@@ -32,6 +35,7 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
 static void receive(struct runner_peer *peer)
 {
     struct link_delivery delivery;
+    const uint64_t end_ms = clock_now_ms() + BATCH_MS;
     for (int count = 0; count < BATCH_FRAME_COUNT && peer->is_reading && !peer->is_lost; count++) {
         int outcome = link_receive(&peer->link, &delivery);
         if (outcome == LINK_EMPTY)
@@ -43,6 +47,8 @@ static void receive(struct runner_peer *peer)
         }
         peer->silent_beats = 0;
         deliver(peer, &delivery);
+        if (clock_now_ms() >= end_ms)
+            return;
     }
 }
 

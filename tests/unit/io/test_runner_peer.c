@@ -74,6 +74,29 @@ static void frames_wait_until_the_core_is_ready(void **state)
     assert_int_equal(feed.events[0].is.frame.kind, FRAME_HEARTBEAT);
 }
 
+static size_t slow_count;
+
+static void deliver_slowly(struct feed *target, struct event *event)
+{
+    (void)target;
+    (void)event;
+    slow_count++;
+    usleep(30 * 1000);
+}
+
+static void slow_frames_let_the_loop_turn(void **state)
+{
+    (void)state;
+    feed.feed.deliver = deliver_slowly;
+    send_frame(FRAME_HEARTBEAT);
+    send_frame(FRAME_HEARTBEAT);
+    runner_peer_start(&peer);
+    for (size_t turn = 1; turn <= 2; turn++) {
+        uv_run(&feed.loop, UV_RUN_NOWAIT);
+        assert_int_equal(slow_count, turn);
+    }
+}
+
 static void our_frames_reach_the_runner(void **state)
 {
     (void)state;
@@ -202,6 +225,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(long_loop_iteration_still_sends_heartbeats, set_up, tear_down),
         TEST(frames_wait_until_the_core_is_ready),
+        TEST(slow_frames_let_the_loop_turn),
         TEST(our_frames_reach_the_runner),
         TEST(frames_are_queued_when_the_socket_is_full),
         TEST(the_pipes_of_a_run_are_read),
