@@ -119,6 +119,9 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending)
 {
+    if (jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_REPLACE ||
+        schedule_is_admitted(job, pending))
+        return false;
     size_t due_count = 0;
     for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];

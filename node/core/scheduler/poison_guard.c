@@ -49,6 +49,12 @@ static bool is_suspect(const struct schedule *schedule, const struct job *job,
     return crash_evidence_of_job(&job->attempts, since_ms, evidence);
 }
 
+bool poison_guard_suspects(const struct schedule *schedule, const struct job *job)
+{
+    struct crash_evidence evidence = poison_guard_evidence(schedule);
+    return is_suspect(schedule, job, &evidence);
+}
+
 static void warn(struct poison_guard *guard, struct job *job, uint16_t trigger, const char *reason)
 {
     if (trigger >= job->trigger_count || !jobs_set_warning(&job->triggers[trigger], reason))

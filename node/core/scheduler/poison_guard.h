@@ -25,6 +25,8 @@ void poison_guard_deinit(struct poison_guard *guard);
 struct crash_evidence poison_guard_evidence(const struct schedule *schedule);
 // If the guard holds the attempt back, records it as skipped and returns true.
 bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Returns false if poison_guard_skip() would skip no attempt of the job. Both search all of its attempts.
+bool poison_guard_suspects(const struct schedule *schedule, const struct job *job);
 // Removes the warning from jobs that are no longer held back or have another owner. Call once per second.
 void poison_guard_tick(struct schedule *schedule);
 

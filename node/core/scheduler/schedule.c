@@ -274,7 +274,8 @@ void schedule_expire(struct schedule *schedule, struct job *job)
 }
 
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
-static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                              bool may_be_poison)
 {
     const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
@@ -294,7 +295,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
-    else if (poison_guard_skip(schedule, job, pending))
+    else if (may_be_poison && poison_guard_skip(schedule, job, pending))
         return true;
     else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
@@ -328,14 +329,15 @@ static bool admit(struct schedule *schedule, struct job *job, struct jobs_pendin
 
 // Moves one pending attempt towards its start. Returns false if it is no longer pending, because it ended
 // without a run, was sent to another node or was split into tasks.
-static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending,
+                            bool may_be_poison)
 {
     if (pending->start_ms > schedule->self->wall_ms) {
         // The attempt is not due yet. It can still be in the run queue if the clock was set back.
         jobs_leave_queue(schedule->jobs, job, pending);
         return true;
     }
-    if (close_if_obsolete(schedule, job, pending)) {
+    if (close_if_obsolete(schedule, job, pending, may_be_poison)) {
         jobs_leave_queue(schedule->jobs, job, pending);
         return false;
     }
@@ -346,9 +348,10 @@ static bool advance_pending(struct schedule *schedule, struct job *job, struct j
 static void admit_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0, count = job->pending.count;
+    const bool may_be_poison = count && poison_guard_suspects(schedule, job);
     for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        if (advance_pending(schedule, job, &pending))
+        if (advance_pending(schedule, job, &pending, may_be_poison))
             job->pending.items[kept++] = pending;
     }
     job->pending.count = kept;
@@ -379,7 +382,7 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
         job->pending.items[at].start_ms > schedule->self->wall_ms) {
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
-        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at]);
+        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at], true);
         const struct jobs_pending pending = pop_pending(schedule, job, at);
         run = is_over ? NULL : launch_run(schedule, job, &pending);
         if (!run)

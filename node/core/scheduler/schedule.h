@@ -71,7 +71,8 @@ bool schedule_can_run(const struct schedule *schedule, const struct job *job);
 bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
 // Returns true if this node may start the job's pending attempts, as owner or as remote executor.
 bool schedule_may_start(const struct schedule *schedule, const struct job *job);
-// Counts the job's due times that are running or queued, on any node.
+// Counts the job's due times that are running or queued, on any node. May stop at the job's concurrency
+// limit.
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
 // Returns false if the run or task is deferred (vote_deferral.h) and other runs keep the job busy.
 bool schedule_may_resume(const struct schedule *schedule, const struct job *job,

@@ -78,10 +78,12 @@ static bool is_active_elsewhere(const struct schedule *schedule, const struct jo
 }
 
 // Deferred runs count only beyond SCHEDULE_QUEUE_MAX, and only against new runs, which bounds their number.
-static uint32_t count_active(const struct schedule *schedule, const struct job *job, bool is_resuming)
+// Stops counting at `limit`, because this is called for each waiting attempt.
+static uint32_t count_active(const struct schedule *schedule, const struct job *job, bool is_resuming,
+                             uint32_t limit)
 {
     uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
-    for (size_t i = 0, deferred_count = 0; i < job->attempts.count; i++) {
+    for (size_t i = 0, deferred_count = 0; i < job->attempts.count && count < limit; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (is_active_elsewhere(schedule, job, due))
             count += !vote_deferral_holds(job, due, is_resuming) ||
@@ -92,7 +94,8 @@ static uint32_t count_active(const struct schedule *schedule, const struct job *
 
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
 {
-    return count_active(schedule, job, false);
+    return count_active(schedule, job, false,
+                        definition_parallel_count(jobs_definition(schedule->jobs, job)));
 }
 
 bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
@@ -101,14 +104,15 @@ bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
     const struct attempts_key whole = jobs_is_task(job, &key->target) ? attempts_parent_of(key) : *key;
     const struct attempts_row *due = attempts_find(&job->attempts, &whole);
     return !due || !vote_deferral_holds(job, due, true) ||
-           count_active(schedule, job, true) <
+           count_active(schedule, job, true, UINT32_MAX) <
                definition_parallel_count(jobs_definition(schedule->jobs, job));
 }
 
 bool schedule_is_waiting(const struct job *job, const struct attempts_key *key)
 {
     for (size_t i = 0; i < job->pending.count; i++)
-        if (attempts_key_compare(&job->pending.items[i].key, key) == 0)
+        if (job->pending.items[i].key.due_ms == key->due_ms &&
+            attempts_key_compare(&job->pending.items[i].key, key) == 0)
             return true;
     return false;
 }
@@ -159,10 +163,9 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
         return !run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) ||
                job->run_count + job->pending.queued_count < local_run_limit(version.definition);
     }
-    uint32_t count = schedule_count_active(schedule, job);
-    bool is_below_limit = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
-    return is_below_limit && (pending->awaits_votes || !is_preceded(schedule, job, pending)) &&
-           !follows_vote(job, pending);
+    const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
+    return count_active(schedule, job, false, limit) < limit &&
+           (pending->awaits_votes || !is_preceded(schedule, job, pending)) && !follows_vote(job, pending);
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at
@@ -173,7 +176,7 @@ static int64_t next_check_ms(const struct schedule *schedule, const struct job *
     if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
         return pending->start_ms;
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
-    if (start_time_is_expired(schedule->jobs, job, &pending->key))
+    if (deadline_ms < schedule->self->wall_ms && start_time_is_expired(schedule->jobs, job, &pending->key))
         return MAX_OF(schedule->self->wall_ms, pending->start_ms);
     int64_t last_ms = MIN_OF(deadline_ms < schedule->self->wall_ms ? INT64_MAX : deadline_ms,
                              admission_limit_ms(schedule, job, pending));
