@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -133,11 +134,23 @@ static void log_exit(const struct child *child, int status)
                     (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }
 
+// Returns true if the crash log (io/crash_log.h) has grown since the last call, so that restarts are leading
+// to a quarantine. Only its size is read, because the child writes it.
+static bool has_crash_log_grown(struct child *child)
+{
+    struct stat file;
+    if (fstatat(child->dir->net, "crashes", &file, AT_SYMLINK_NOFOLLOW) < 0 ||
+        file.st_size <= child->crash_log_bytes)
+        return false;
+    child->crash_log_bytes = file.st_size;
+    return true;
+}
+
 void child_ended(struct child *child, int status, uint64_t now_ms)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
         child->violations++;
-    if (now_ms - child->started_ms >= CHILD_RETRY_RESET_MS)
+    if (has_crash_log_grown(child) || now_ms - child->started_ms >= CHILD_RETRY_RESET_MS)
         child->retry_ms = CHILD_RETRY_MS_MIN;
     if (!child->is_stopping)
         log_exit(child, status);

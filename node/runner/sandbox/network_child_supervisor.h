@@ -9,9 +9,10 @@
 //
 // The child is this program (/proc/self/exe) with CHILD_ARGUMENT as its first argument, then the forwarded
 // options, and three open descriptors. It starts in DIR/net and, if the runner is root, as the owner of that
-// directory. Restarts back off exponentially from 0.1 s to 30 s; 60 s of uptime resets the delay. The exit
-// status (CHILD_STATUS_*) indicates whether a restart can help. A child that sends nothing for 5 s (20 s at
-// startup, 15 s after an idle heartbeat) is killed, which loses no state.
+// directory. Restarts back off exponentially from 0.1 s to 30 s; 60 s of uptime resets the delay, as does a
+// crash that was blamed on a record. The exit status (CHILD_STATUS_*) indicates whether a restart can help. A
+// child that sends nothing for 5 s (20 s at startup, 15 s after an idle heartbeat) is killed, which loses no
+// state.
 #ifndef NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
 #define NODE_RUNNER_SANDBOX_NETWORK_CHILD_SUPERVISOR_H
 
@@ -72,6 +73,7 @@ struct child {
     uint64_t last_frame_ms;
     uint64_t retry_at_ms;
     uint64_t retry_ms;
+    off_t crash_log_bytes; // largest size seen when a child ended
     uint64_t starts;
     unsigned unanswered_starts; // attempts to start a child since the last frame from one
     uint64_t violations;        // number of children killed by the seccomp filter
