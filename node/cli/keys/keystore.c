@@ -265,5 +265,11 @@ int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
     snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
              (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
     int error = write_file(path, text, true);
+    if (error == -ENOSPC || error == -EDQUOT || error == -EROFS) { // must not block a revocation
+        print_notice(
+            "%s: %s; until it can be written, a rollback of the latest key changes would go unnoticed", path,
+            strerror(-error));
+        return COMMAND_DONE;
+    }
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }

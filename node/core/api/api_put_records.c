@@ -26,13 +26,37 @@ static bool is_run_request(const struct envelope *envelope)
            request.action == RUN_REQUEST_RUN;
 }
 
+// Returns true if the record revokes a key or expels a node. The effect of neither depends on its date.
+static bool is_revocation(struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct authority_entry entry;
+    struct node_record node;
+    if (envelope_parse(record, &envelope))
+        return false;
+    if (envelope.kind == ENVELOPE_NODE)
+        return !node_record_decode(envelope.body, &arena, &node) && node.is_expelled;
+    return envelope.kind == ENVELOPE_AUTHORITY && !authority_entry_decode(envelope.body, &arena, &entry) &&
+           entry.change == AUTHORITY_REVOKE;
+}
+
+// Judges the request as a whole, because a new grant or the replacement of a node also contains a revocation.
+static bool only_revokes(const struct control_request *request)
+{
+    for (size_t i = 0; i < request->record_count; i++)
+        if (!is_revocation(request->records[i]))
+            return false;
+    return true;
+}
+
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
 // that would start runs are refused, because those runs could not be recorded.
-static const char *refuse_record(const struct api *api, struct bytes record)
+static const char *refuse_record(const struct api *api, struct bytes record, bool needs_clock)
 {
     if (answer_is_leaving(api->answers))
         return "this node is leaving the fleet and accepts no changes; use another node";
-    if (!clock_is_trusted(api->self))
+    if (needs_clock && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
     struct envelope envelope;
@@ -58,11 +82,12 @@ static struct reason validate(struct bytes record)
     return validator_check(&definition);
 }
 
-static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool needs_clock)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
     const struct reason_text fault = reason_text(validate(record).packed);
-    struct ingest_result result = {.text = fault.text[0] ? fault.text : refuse_record(api, record)};
+    struct ingest_result result = {.text =
+                                       fault.text[0] ? fault.text : refuse_record(api, record, needs_clock)};
     int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
     if (outcome == 0) {
         fleet_spread(api->fleet, &result.id, record, NULL);
@@ -121,8 +146,9 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_STORING;
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
+    const bool needs_clock = !only_revokes(request);
     for (size_t i = 0; i < request->record_count; i++)
-        ingest_one(api, answer, request->records[i]);
+        ingest_one(api, answer, request->records[i], needs_clock);
     ingest_apply_changes(api->ingest);
     for (size_t i = 0; i < answer->put_count; i++)
         if (answer->puts[i].outcome == CONTROL_PUT_ADDED)

@@ -273,12 +273,12 @@ static int open_adopter(const struct command_line *line, struct revoking *revoki
 }
 
 // Submits `count` of the session's records, from index `first`. Submitting one twice does no harm.
-static bool put_records(struct session *session, size_t first, size_t count)
+static int put_records(struct session *session, size_t first, size_t count)
 {
     AUTO_FREE struct bytes *records = base_alloc(count, sizeof *records);
     for (size_t i = 0; i < count; i++)
         records[i] = buffer_view(&session->records[first + i]);
-    return sign_put(&session->client, records, count) == COMMAND_DONE;
+    return sign_put(&session->client, records, count);
 }
 
 // Submits the adopting records that the agent has not confirmed. If it refuses any, submits them one by one,
@@ -286,11 +286,11 @@ static bool put_records(struct session *session, size_t first, size_t count)
 static void put_adopted(struct revoking *revoking)
 {
     struct session *session = &revoking->session;
-    const bool is_put =
-        put_records(session, revoking->put_count, revoking->adoption_count - revoking->put_count);
+    const bool is_put = put_records(session, revoking->put_count,
+                                    revoking->adoption_count - revoking->put_count) == COMMAND_DONE;
     for (size_t i = revoking->adoption_count; !is_put && i-- > revoking->put_count;) {
         const struct adoption *adoption = &revoking->adoptions[i];
-        if (put_records(session, i, 1))
+        if (put_records(session, i, 1) == COMMAND_DONE)
             continue;
         json_array_append(revoking->not_adopted, json_array_get(adoption->names, adoption->index));
         json_array_remove(adoption->names, adoption->index);
@@ -318,7 +318,7 @@ static bool adopt_briefly(struct revoking *revoking)
     const struct client original = session->client;
     uint64_t end_ms = clock_now_ms() + ADOPTION_MS;
     const bool is_listed = client_open_until(&original, &end_ms, &session->client) && collect_jobs(revoking);
-    if (is_listed && put_records(session, 0, revoking->adoption_count))
+    if (is_listed && put_records(session, 0, revoking->adoption_count) == COMMAND_DONE)
         revoking->put_count = revoking->adoption_count;
     client_close(&session->client);
     session->client = original;
@@ -332,10 +332,10 @@ static int put_revocation(struct revoking *revoking)
     const size_t first = session->record_count;
     RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     revocation_sign(&revoking->revocation, &revoking->key, &revoking->root, session, false);
-    const bool is_put = put_records(session, first, session->record_count - first);
+    const int status = put_records(session, first, session->record_count - first);
     while (session->record_count > first)
         buffer_deinit(&session->records[--session->record_count]);
-    return is_put ? COMMAND_DONE : COMMAND_FAILED;
+    return status;
 }
 
 // ---- output ----
