@@ -224,9 +224,13 @@ int add_options_read(const struct command_line *line, const struct job_file_node
 int add_options_read_input(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
     struct bytes input = {0};
-    if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
-        return print_usage("standard input would be lost, so nothing was changed; add `--stdin -` to store "
-                           "it in the job, or `</dev/null` to ignore it");
+    static const char ADVICE[] = "add `--stdin -` to store it in the job, or `</dev/null` to ignore it";
+    if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD) {
+        // Hooks and ssh pass input on by accident, so only a one-time job is taken to be meant for it.
+        if (command_line_has(line, "at"))
+            return print_usage("standard input would be lost, so nothing was changed; %s", ADVICE);
+        print_notice("standard input is not read; %s", ADVICE);
+    }
     if (!standard_input_is_requested(line))
         return COMMAND_DONE;
     RETURN_IF_ERROR(standard_input_read(line, arena, &input));

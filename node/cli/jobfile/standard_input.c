@@ -120,14 +120,22 @@ int standard_input_read(const struct command_line *line, struct arena *arena, st
     return COMMAND_DONE;
 }
 
-enum standard_input_state standard_input_peek(const struct command_line *line, int wait_ms)
+static bool has_data(void)
 {
     int size = 0;
-    // dash shares even a file that it redirects to one command, but a loop would have read from that file.
-    const bool is_untouched_file = lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
-    if (!standard_input_is_available(line) || (!is_untouched_file && is_shared_with_caller()))
+    return ioctl(STDIN_FILENO, FIONREAD, &size) == 0 && size;
+}
+
+enum standard_input_state standard_input_peek(const struct command_line *line, int wait_ms)
+{
+    if (!standard_input_is_available(line))
         return STANDARD_INPUT_NONE;
+    // dash shares even a file that it redirects to one command, but a loop would have read from that file.
+    // A pipe has no position, so a loop looks like a here-document or a wrapper script.
+    const off_t position = lseek(STDIN_FILENO, 0, SEEK_CUR);
+    if (position != 0 && is_shared_with_caller())
+        return position < 0 && has_data() ? STANDARD_INPUT_SHARED : STANDARD_INPUT_NONE;
     if (!await_input(wait_ms))
         return STANDARD_INPUT_SILENT;
-    return ioctl(STDIN_FILENO, FIONREAD, &size) == 0 && size ? STANDARD_INPUT_UNREAD : STANDARD_INPUT_NONE;
+    return has_data() ? STANDARD_INPUT_UNREAD : STANDARD_INPUT_NONE;
 }

@@ -18,6 +18,7 @@ enum {
 enum standard_input_state {
     STANDARD_INPUT_NONE,   // no input is meant for this command
     STANDARD_INPUT_UNREAD, // data is waiting
+    STANDARD_INPUT_SHARED, // data is waiting in a pipe that may be meant for the calling process
     STANDARD_INPUT_SILENT, // a pipe that has neither data nor an end yet
 };
 
@@ -34,7 +35,7 @@ int standard_input_read(const struct command_line *line, struct arena *arena,
 int standard_input_refuse_size(void);
 
 // Looks at available input without consuming it, waiting up to `wait_ms`. Input that the calling process
-// shares, as in a `while read` loop, is meant for that process.
+// shares, as in a `while read` loop, is not waited for.
 enum standard_input_state standard_input_peek(const struct command_line *line, int wait_ms);
 
 #endif

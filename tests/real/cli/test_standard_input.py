@@ -85,6 +85,8 @@ class StandardInput(fleet_case.FleetCase):
         self.check("K add job OPT --stdin - -- tee out <binary", b"old", 2, "UTF-8")
         self.check("K add job OPT --stdin - -- tee out <text && K run job --wait <binary", TEXT, said="not passed")
         self.check("printf event | K set job --stdin - && K run job --wait", b"event")
+        for line in ("K set job --retries 1 <text", "K add other OPT --every 1d -- true <text"):
+            self.check(line, b"old", said="not read")
         self.check("K emit news <text", b"old", said="not read")
 
 

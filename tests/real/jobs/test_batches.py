@@ -158,7 +158,7 @@ class Batches(fleet_case.FleetCase):
         submit = shlex.join(self.node.command("submit", *fleet.USER))
         for command, notice, count in (("%s -n -- echo", "^$", 1), ("%s --each-line - --shell 'echo $HOME'", "does not mention", 1),
                                        ("%s --each-line - -- echo {}.txt", "not replaced", 1), ("%s --each-line - --shell 'echo ${1}'", "^$", 1),
-                                       ("while read n; do %s -- echo $n; done", "^$", 3)):
+                                       ("while read n; do %s -- echo $n; done", "left to the calling script", 3)):
             answer = subprocess.run(f"{command % submit} <<END\n1\n2\n3\nEND" if count > 1 else f"exec {command % submit} <<END\n1\nEND",
                                     shell=True, capture_output=True, text=True, env=self.fleet.environment, check=True)
             self.assertRegex(answer.stderr, notice)

@@ -231,6 +231,8 @@ static int read_input(struct submission *submission, struct definition *common)
     const enum standard_input_state state = standard_input_peek(submission->line, INPUT_WAIT_MS);
     if (state == STANDARD_INPUT_UNREAD)
         return print_usage("standard input would be lost, so nothing was submitted; %s", ADVICE);
+    if (state == STANDARD_INPUT_SHARED)
+        print_notice("standard input is left to the calling script; %s", ADVICE);
     if (state == STANDARD_INPUT_SILENT)
         print_notice("standard input is open but silent, and is not read; %s", ADVICE);
     return COMMAND_DONE;
