@@ -14,6 +14,8 @@ class Quarantine(fleet_case.FleetCase):
         path = pathlib.Path(node.directory, "net", "crash-point")
         path.write_text(text)
         path.chmod(0o644)
+        if text.endswith("fault"):  # the crash point traps on purpose
+            self.fleet.fault_signals = ()
 
     def restart_with(self, node, point):
         node.stop()

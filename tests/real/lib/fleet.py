@@ -280,6 +280,7 @@ class Fleet:
         self.network = network_kind()
         self.keys = os.path.join(self.folder, "keys")
         self.nodes = {}
+        self.fault_signals = (signal.SIGILL, signal.SIGTRAP)
         self.environment = {
             "PATH": os.environ.get("PATH", "/usr/bin:/bin"),
             "HOME": self.folder,
@@ -332,7 +333,7 @@ class Fleet:
         """Returns the sanitizer reports and assertion failures found in the agents' logs."""
         marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ",
                  # Undefined behaviour traps, which leaves no report in a thread that blocks signals.
-                 *(f"was killed by signal {number:d}; jobs keep" for number in (signal.SIGILL, signal.SIGTRAP)))
+                 *(f"was killed by signal {number:d}; jobs keep" for number in self.fault_signals))
         return [f"{node.name}: {line}" for node in self.nodes.values()
                 for line in node.log_text().splitlines() if any(mark in line for mark in marks)]
 
