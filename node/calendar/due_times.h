@@ -87,7 +87,7 @@ bool due_next_outside(const struct due *due, int64_t after_ms, int64_t until_ms,
 // Work is counted in steps, so that results do not depend on the machine. A step is one lookup of one
 // blackout, or work of a similar size.
 
-enum { DUE_SEARCH_STEPS = 5000 }; // budget of one search, which a job's triggers share equally
+enum { DUE_SEARCH_STEPS = BOUND(5000, 100) }; // budget of one search, which a job's triggers share equally
 
 // A loop over blackouts takes a limit when it begins, and gives up once due_may_search() returns false.
 uint64_t due_search_limit(const struct due *due);

@@ -116,7 +116,8 @@ katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel
 
 # The random scenarios with tiny internal bounds (BOUND in proto/base/base.h). These change the size of structs, so the
 # code that uses them is compiled again; the rest comes from the libraries.
-set(bounded crdt node/ledger node/core node/io/store node/runner/authorize node/runner/trust)
+set(bounded crdt node/calendar node/ledger node/core node/io/store node/runner/authorize node/runner/exec
+            node/runner/secrets node/runner/trust node/runner/watch)
 list(TRANSFORM bounded REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
 file(GLOB_RECURSE bounded_sources CONFIGURE_DEPENDS ${bounded})
 add_executable(sim_tiny EXCLUDE_FROM_ALL random/seeds.c ${sim_sources} ${bounded_sources})

@@ -11,7 +11,7 @@
 #include "node/core/state/self.h"
 
 // At most this many nodes check a job; a sample is enough, as nodes tend to be alike
-enum { CHECK_NODES_MAX = 8 };
+enum { CHECK_NODES_MAX = BOUND(8, 2) };
 
 // Selects the other nodes that are asked to check the job: those that may run it and are online. Nodes
 // suspected of being down are skipped, because a user is waiting and the check is only advisory.

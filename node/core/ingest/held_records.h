@@ -16,7 +16,8 @@ struct self;
 
 enum {
     HELD_COUNT_MAX = BOUND(1024, 2),
-    HELD_SIZE_MAX = 2 * 1024 * 1024, // bytes of records; at either limit, the signer with the most gives way
+    // Bytes of records; at either limit, the signer with the most gives way
+    HELD_SIZE_MAX = BOUND(2 * 1024 * 1024, 4096),
     HELD_KEEP_MS = 24 * 3600 * 1000,
     HELD_REPORT_MS = 10 * 1000, // time for a missing edit to arrive, before `status` reports a row
 };

@@ -19,7 +19,7 @@ enum {
     EXPLAIN_NODE_MAX = 4,
     // Limit on the names compared for a "did you mean" suggestion, because the search is repeated for every
     // job
-    EXPLAIN_GUESS_MAX = 64,
+    EXPLAIN_GUESS_MAX = BOUND(64, 2),
 };
 
 struct explainer {

@@ -28,9 +28,9 @@
 #include <string.h>
 
 enum {
-    SENT_MEMBERS_MAX = 16,
+    SENT_MEMBERS_MAX = BOUND(16, 2),
     TERMS_AGE_MS_MAX = 30 * 1000, // how long a joining node may take to sign the time of its admission
-    BATCH_BYTES = 48 * 1024,
+    BATCH_BYTES = BOUND(48 * 1024, 1024),
     // Directory bytes sent to a joining node, enough for about 600 nodes; its agent fetches the rest later
     DIRECTORY_BYTES = 256 * 1024,
 };

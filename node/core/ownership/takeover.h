@@ -83,9 +83,9 @@ enum {
     TAKEOVER_ROUND_MAX = 4,
     // Maximum age of the finished runs whose records are sent in a takeover reply
     TAKEOVER_HISTORY_MS = 15 * 60 * 1000,
-    TAKEOVER_HISTORY_SIZE_MAX = 1024 * 1024,
+    TAKEOVER_HISTORY_SIZE_MAX = BOUND(1024 * 1024, 4096),
     // Max bytes of records per reply; jobs that do not fit are requested again
-    TAKEOVER_ANSWER_SIZE_MAX = 2 * 1024 * 1024,
+    TAKEOVER_ANSWER_SIZE_MAX = BOUND(2 * 1024 * 1024, 8192),
     // A reply is taken to be under way for as long as its records need at this rate, but no longer than the
     // maximum. A repeated request is not answered again in that time.
     TAKEOVER_TRANSIT_BYTES_PER_MS = 16,

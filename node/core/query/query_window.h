@@ -17,7 +17,8 @@ struct ingest;
 enum {
     QUERY_WINDOW_COUNT = BOUND(32, 2),
     QUERY_WINDOW_EXEMPT_COUNT = BOUND(4, 1), // a request may await this many replies without using the window
-    QUERY_WINDOW_DIAL_COUNT_MAX = 64, // the window stops at this many dials, which outlast a query's timeout
+    // The window stops at this many dials, which outlast a query's timeout
+    QUERY_WINDOW_DIAL_COUNT_MAX = BOUND(64, 4),
     QUERY_WINDOW_KEPT_COUNT = BOUND(64, 2), // with at most this many links, they stay open for the next query
     QUERY_WINDOW_WAIT_MS = 20 * 1000, // a node that could not be asked in this time counts as unreachable
     QUERY_WINDOW_CHECK_MS = 500,      // how often the link of an unanswered query is checked

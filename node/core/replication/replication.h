@@ -27,7 +27,7 @@ enum {
     REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
     // Maximum number of records from one peer that may be waiting to be written to this node's disk.
     REPLICATION_UNSETTLED_COUNT_MAX = BOUND(1024, 4),
-    REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
+    REPLICATION_UNSETTLED_SIZE_MAX = BOUND(3 * 1024 * 1024, 4096),
 };
 
 struct replication_holder {

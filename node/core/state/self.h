@@ -26,8 +26,10 @@
 
 // Limits on the calendar work for one event, in the steps of calendar/due_times.h.
 enum {
-    SELF_CALENDAR_STEPS = 10000,      // a loop over jobs that has done this much continues in a later event
-    SELF_CALENDAR_STEPS_MAX = 200000, // from here on, loops that cannot be interrupted put their searches off
+    // A loop over jobs that has done this much continues in a later event
+    SELF_CALENDAR_STEPS = BOUND(10000, 2),
+    // From here on, loops that cannot be interrupted put their searches off
+    SELF_CALENDAR_STEPS_MAX = BOUND(200000, 40),
 };
 
 struct self {

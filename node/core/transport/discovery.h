@@ -33,9 +33,9 @@ enum {
     // Interval between beacons if a peer went offline within the last DISCOVERY_RECENT_MS
     DISCOVERY_LATE_WAIT_MS = 15 * 1000,
     DISCOVERY_RECENT_MS = 600 * 1000,
-    DISCOVERY_WARN_MS = 60 * 1000, // a warning is raised if no peer has answered for this long
-    DISCOVERY_ADDRESS_COUNT = 8,   // former peer addresses tried with each beacon
-    DISCOVERY_PORT_COUNT_MAX = 4,  // maximum number of distinct ports that a beacon is sent to
+    DISCOVERY_WARN_MS = 60 * 1000,         // a warning is raised if no peer has answered for this long
+    DISCOVERY_ADDRESS_COUNT = BOUND(8, 2), // former peer addresses tried with each beacon
+    DISCOVERY_PORT_COUNT_MAX = 4,          // maximum number of distinct ports that a beacon is sent to
     // Maximum number of beacons answered per second. It is high because many nodes may start at once.
     DISCOVERY_ANSWER_COUNT_MAX = 200,
     // Minimum interval between beacons sent in reply to unknown nodes. Such a node replies with a beacon of

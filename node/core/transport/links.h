@@ -23,7 +23,7 @@ struct net;
 enum {
     LINKS_IDLE_MS = 60 * 1000,
     LINKS_SLOW_IDLE_MS = 150 * 1000, // if either end is slow; longer than any keepalive interval
-    LINKS_PROBE_DIAL_COUNT_MAX = 16,
+    LINKS_PROBE_DIAL_COUNT_MAX = BOUND(16, 2),
     LINKS_FLOOD_BYTES = 512 * 1024,
 };
 

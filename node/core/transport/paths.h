@@ -40,7 +40,7 @@ enum {
     PATHS_REDIAL_MS = 5000,   // first delay before a node that is reached through a relay is dialled again
     PATHS_BUSY_COUNT_MAX = 4, // backoffs in a row, after which a node no longer counts as merely busy
     PATHS_REDIAL_MS_MAX = 120 * 1000,
-    PATHS_REDIAL_COUNT_MAX = 16, // such dials wait while this many connections are being opened
+    PATHS_REDIAL_COUNT_MAX = BOUND(16, 2), // such dials wait while this many connections are being opened
 };
 
 struct paths_message {

@@ -16,11 +16,12 @@
 struct jobs;
 
 enum {
-    VOTER_REPLY_COUNT_MAX = 4096, // replies that wait for the disk; further requests get an abstention
+    // Replies that wait for the disk; further requests get an abstention
+    VOTER_REPLY_COUNT_MAX = BOUND(4096, 16),
     // After a pre-vote, other nodes get an abstention for this long, so that contenders rarely split the
     // votes
     VOTER_RESERVE_MS = 500,
-    VOTER_RESERVE_COUNT_MAX = 512,
+    VOTER_RESERVE_COUNT_MAX = BOUND(512, 2),
 };
 
 struct voter {

@@ -18,10 +18,10 @@
 enum {
     COMMIT_RETRY_MS = 1000, // interval between attempts while the disk is full
     // Number of writes between calls of prune_sweep, which enforces the database size limit
-    COMMIT_SWEEP_COUNT = 2048,
+    COMMIT_SWEEP_COUNT = BOUND(2048, 8),
     COMMIT_SWEEP_PART = 8, // prune_sweep also runs once 1/8 of the database size limit has been written
     // The scrub reads the database at 2.5 MiB/s after a start, and from then on at 360 MiB a day.
-    COMMIT_SCRUB_PAGE_COUNT = 256,
+    COMMIT_SCRUB_PAGE_COUNT = BOUND(256, 2),
     COMMIT_FIRST_SCRUB_MS = 100,
     COMMIT_SCRUB_MS = 60 * 1000,
 };

@@ -9,7 +9,7 @@
 #include "node/core/effect.h"
 #include "proto/peer/message.h"
 
-enum { DIGESTS_COUNT_MAX = 64 };
+enum { DIGESTS_COUNT_MAX = BOUND(64, 2) };
 
 struct digests_item {
     char job[NAME_JOB_SIZE]; // "" if the entry is unused

@@ -8,11 +8,11 @@
 #include "node/io/store/series.h"
 
 enum {
-    SLICE_COUNT = 256,             // deletions after which a sweep lets other writes through
-    BATCH_COUNT = 128,             // most due times deleted per batch
+    SLICE_COUNT = BOUND(256, 2),   // deletions after which a sweep lets other writes through
+    BATCH_COUNT = BOUND(128, 2),   // most due times deleted per batch
     BATCH_SHARE_BYTES = 16 * 1024, // a small database loses one due time per batch for this much of its size
     EVENT_LOG_SHARE_BYTES = 2048,  // the event log has at most one entry for this much of the size limit
-    BATCH_ITEM_COUNT = 500,
+    BATCH_ITEM_COUNT = BOUND(500, 2),
 };
 
 // The SQL condition ENDED below is true if ledger item `i` is not a claim (the assignment of a run to a

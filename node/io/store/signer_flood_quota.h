@@ -17,7 +17,7 @@ struct series;
 enum {
     QUOTA_COUNT_MAX = 1024, // items per signer, job and minute
     QUOTA_SPAN_MS = 60 * 1000,
-    QUOTA_ENTRY_COUNT = 1024,
+    QUOTA_ENTRY_COUNT = BOUND(1024, 16),
     QUOTA_WAY_COUNT = 8, // table entries per hash bucket
     QUOTA_DECAY_COUNT = 64 * 1024,
 };

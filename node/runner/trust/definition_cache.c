@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SLOT_COUNT = 4096 };
+enum { SLOT_COUNT = BOUND(4096, 2) };
 
 static size_t slot_of(const struct hash *id)
 {

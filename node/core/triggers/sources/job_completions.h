@@ -32,7 +32,8 @@ struct event_row;
 
 enum {
     COMPLETIONS_COUNT_MAX = BOUND(4096, 8),
-    COMPLETIONS_SIZE_MAX = 4 * 1024 * 1024, // limit on the total size of the kept records, in bytes
+    // Limit on the total size of the kept records, in bytes
+    COMPLETIONS_SIZE_MAX = BOUND(4 * 1024 * 1024, 8192),
     // Maximum age of a result that fires a trigger, unless catch_up_within is set
     COMPLETIONS_WINDOW_MS = 3600 * 1000,
 };
