@@ -72,6 +72,11 @@ bool sim_check_was_disturbed(const struct sim *sim, uint64_t since_ms)
     return sim->check->disturbed_ms + DISTURBED_MS + sim_check_slowness_ms(sim) >= since_ms;
 }
 
+bool sim_check_is_recent(const struct sim *sim, uint64_t at_ms)
+{
+    return at_ms + DISTURBED_MS + sim_check_slowness_ms(sim) >= sim->now_ms;
+}
+
 void sim_check_restored(struct sim *sim, const struct sim_node *node)
 {
     for (size_t at = node->index; at < sim->check->hold_count; at += sim->node_count)
@@ -157,28 +162,50 @@ static bool was_overdue(const struct sim_node *node, const struct job *job, cons
            node->sim->now_ms - hold->taking_ms >= (lacked_links ? OVERDUE_NO_LINKS_MS : OVERDUE_MS);
 }
 
-// Records a completed takeover as a promise by every node that answered, or that was asked and is neither
-// dead nor overdue. Exempt are nodes that cannot keep a promise: those whose disk is broken, or was repaired
-// or restored during the takeover, passive clones, and nodes with an active clone (either machine may have
-// answered).
+// Returns why the takeover that `node` has completed need not bind `peer`. Only an injected fault excuses a
+// missing answer, and only if the node has also given up on the peer.
+static enum sim_exemption excuse_promise(const struct sim_node *node, const struct sim_node *peer,
+                                         const struct job *job, const struct sim_ownership *hold)
+{
+    const struct node_id *id = &peer->identity->id;
+    const struct sim_disk *disk = &peer->disk;
+    const bool is_given_up = !(hold->answered >> peer->index & 1) &&
+                             (was_dead(node->core, id) || was_overdue(node, job, hold, id));
+    if (is_given_up && sim_connectivity_may_miss(node, peer))
+        return EXEMPT_PROMISE_UNREACHABLE;
+    if (peer == node)
+        return EXEMPT_NONE;
+    if (disk->is_broken || (disk->is_full && is_given_up) ||
+        (disk->changed_ms && disk->changed_ms >= hold->asked_ms))
+        return EXEMPT_PROMISE_DISK;
+    // Either machine may have answered.
+    return sim_exempt_if((peer->clone && sim_clone_is_passive(peer)) ||
+                             (peer->cloned_ms && peer->cloned_ms >= hold->asked_ms),
+                         EXEMPT_PROMISE_CLONED);
+}
+
+static bool has_promised(const struct sim_node *peer, const struct job *job)
+{
+    const struct job *own = peer->core ? jobs_find(&peer->core->jobs, job->name) : NULL;
+    return own && compare_epochs(&own->ownership.promised, &job->ownership.epoch) >= 0;
+}
+
+// Records a completed takeover as a promise by every node that was asked and is not excused.
 static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
                             struct sim_ownership *hold)
 {
-    uint64_t asked = hold->asked, answered = hold->answered;
     bool was_asked = compare_epochs(&hold->epoch, &job->ownership.epoch) == 0;
     hold->process = node->process;
     hold->taken_ms = sim->now_ms;
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
-        const struct node_id *id = &sim->fleet->identities[i].id;
-        bool is_gone = was_dead(node->core, id) || was_overdue(node, job, hold, id);
-        if (!(answered >> i & 1) && (!(asked >> i & 1) || is_gone))
+        if (!(hold->asked >> i & 1))
             continue;
+        const enum sim_exemption exemption = excuse_promise(node, sim->nodes[i], job, hold);
+        if (exemption) {
+            sim_rule_unless(sim, SIM_RULE_PROMISED, has_promised(sim->nodes[i], job), exemption);
+            continue;
+        }
         struct sim_ownership *promise = hold_of(sim, job->name, i);
-        const struct sim_disk *disk = &sim->nodes[i]->disk;
-        uint64_t changed_ms = MAX_OF(disk->changed_ms, sim->nodes[i]->cloned_ms);
-        if (i != node->index && (disk->is_broken || sim_clone_is_passive(sim->nodes[i]) ||
-                                 (changed_ms && changed_ms >= hold->asked_ms)))
-            continue;
         if (promise->incarnation != job->incarnation)
             *promise = (struct sim_ownership){.incarnation = job->incarnation};
         if (compare_epochs(&job->ownership.epoch, &promise->promised) > 0)
@@ -269,6 +296,13 @@ static const struct attempt *find_dispatched(const struct sim_node *node, const 
                : NULL;
 }
 
+void sim_check_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job)
+{
+    struct sim_ownership *hold = hold_of(sim, job, node->index);
+    if (hold)
+        hold->has_ballot = true;
+}
+
 static void check_owner(struct sim *sim, struct sim_node *node, const char *name, const struct run_id *run)
 {
     const struct job *job = jobs_find(&node->core->jobs, name);
@@ -276,7 +310,8 @@ static void check_owner(struct sim *sim, struct sim_node *node, const char *name
     if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
         return;
     const struct run *local = runs_find(&node->core->runs, run);
-    if (local && local->round) // the first START was checked, and votes have fenced off all other nodes since
+    // The first START was checked, and votes have fenced off all other nodes since.
+    if (hold->has_ballot && local && local->round)
         return;
     const struct attempt *remote = find_dispatched(node, job, run);
     // The takeover reply already listed this run as running
@@ -381,11 +416,23 @@ static bool is_edited(const struct sim *sim, const struct frame *denied)
             code == REASON_DEFINITION_REPLACED);
 }
 
+// Returns whether the zone files were removed so recently that the runner's notice may have crossed a START.
+static bool has_just_lost_zones(const struct sim_node *node)
+{
+    const struct sim_runner *runner = &node->runner;
+    uint64_t noticed_ms = runner->zones_set_ms;
+    if (node->stopped_ms <= noticed_ms + START_MS)
+        noticed_ms = MAX_OF(noticed_ms, node->continued_ms);
+    return runner->zone_file && !runner->zone_file[0] && node->sim->now_ms <= noticed_ms + START_MS;
+}
+
 static enum sim_exemption excuse_denial(const struct sim_node *node, const struct frame *denied)
 {
     const struct sim *sim = node->sim;
     if (is_edited(sim, denied))
         return EXEMPT_DENIED_EDITED;
+    if (has_just_lost_zones(node) && reason_code(denied->reason) == REASON_ZONE_NOT_LOADED)
+        return EXEMPT_DENIED_ZONE_REMOVED;
     if (SIM_IS_TINY && reason_code(denied->reason) == REASON_OLDER_THAN_JOURNAL)
         return EXEMPT_TINY_JOURNAL;
     if (sim->jobs->lacks_secret && reason_code(denied->reason) == REASON_SECRET_UNKNOWN)
@@ -402,7 +449,7 @@ static enum sim_exemption excuse_denial(const struct sim_node *node, const struc
                          EXEMPT_DENIED_TIME_UNKNOWN);
 }
 
-void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied, bool was_valid)
+void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied)
 {
     const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
     char due[32];
@@ -411,7 +458,7 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
             reason_text(denied->reason).text);
     if (denied->rule == 0) // not a verdict: the core sends the START again
         return;
-    const enum sim_exemption exemption = was_valid ? EXEMPT_DENIED_IN_TRANSIT : excuse_denial(node, denied);
+    const enum sim_exemption exemption = excuse_denial(node, denied);
     sim->check->denied_count += !exemption;
     if (!sim_rule_unless(sim, SIM_RULE_DENIED, false, exemption))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,

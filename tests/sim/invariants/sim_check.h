@@ -59,6 +59,7 @@ struct sim_ownership { // one node's ownership state for one job
     uint64_t asked, answered;     // bit sets of nodes, during a takeover
     struct run_id asked_run;      // the last run that the node requested from its runner
     bool is_owner;
+    bool has_ballot;   // the node's runner has drawn a ballot for the job
     bool is_restored;  // a revocation has undone the deletion of this incarnation
     uint64_t process;  // network process that took the job over
     uint64_t taken_ms; // true time of the takeover
@@ -76,7 +77,7 @@ struct sim_check {
     bool is_strict;         // a duplicate run is a failure while all nodes are connected
     uint64_t disturbed_ms;  // true time of the last fault that may have separated nodes
     uint64_t cloned_ms;     // last true time at which two machines acted as one node (sim_clone.h)
-    uint64_t split_ms;      // last true time at which a running node was considered dead (sim_group.h)
+    uint64_t split_ms;      // last true time at which a fault made a running node seem dead (sim_group.h)
     struct sim_propagation propagation;   // uptime intervals of all nodes
     struct sim_connectivity connectivity; // empty unless sim_connectivity_start() was called
     struct sim_ownership *holds;          // owned; indexed by job, then node
@@ -91,14 +92,16 @@ void sim_check_exited(struct sim *sim, struct sim_node *node);
 void sim_check_disturbed(struct sim *sim);
 // Returns whether such a fault, or its aftermath, may have separated nodes since true time `since_ms`.
 bool sim_check_was_disturbed(const struct sim *sim, uint64_t since_ms);
+// Returns whether the aftermath of a fault at true time `at_ms` may still last.
+bool sim_check_is_recent(const struct sim *sim, uint64_t at_ms);
 // Records that the node's disk was restored from an image, which erases its later promises.
 void sim_check_restored(struct sim *sim, const struct sim_node *node);
 // Records that `copy` has a clone of the disk of `of`, and so inherits its promises.
 void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of);
 void sim_check_stepped(struct sim *sim, struct sim_node *node);
 void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *start);
-// `was_valid` says that the START would have passed at the time when it was sent.
-void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied, bool was_valid);
+void sim_check_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job);
+void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied);
 void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_run *run,
                        const struct ledger_occurrence *occurrence);
 void sim_check_ended(struct sim *sim, struct sim_node *node, const struct sim_run *run);

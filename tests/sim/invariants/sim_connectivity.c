@@ -137,3 +137,21 @@ bool sim_connectivity_can_be_whole(const struct sim *sim)
     find_links(sim, &topology);
     return is_complete(sim, &topology, topology.working);
 }
+
+static bool is_impaired(const struct sim_node *node)
+{
+    const struct sim *sim = node->sim;
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->net->cuts[node->index * sim->node_count + i] ||
+            sim->net->cuts[i * sim->node_count + node->index])
+            return true;
+    return !sim_node_is_up(node) || sim_check_is_recent(sim, node->up_ms) || node->clone ||
+           node->firewall.kind || sim->net->tcp_blocks[node->index];
+}
+
+bool sim_connectivity_may_miss(const struct sim_node *node, const struct sim_node *peer)
+{
+    const struct sim *sim = node->sim;
+    return sim_check_was_disturbed(sim, sim->now_ms) || sim->net->loss || sim->net->segment_loss ||
+           is_impaired(node) || is_impaired(peer);
+}

@@ -10,6 +10,7 @@
 #include "proto/base/base.h"
 
 struct sim;
+struct sim_node;
 
 enum { SIM_CONNECTIVITY_NODES_MAX = 63 };
 
@@ -40,5 +41,9 @@ bool sim_connectivity_is_whole(const struct sim *sim, uint64_t from_ms, uint64_t
 
 // Returns whether every node would be connected to every other if all were working, as the wires are now.
 bool sim_connectivity_can_be_whole(const struct sim *sim);
+
+// Returns whether an injected fault, now or in the last minute, may keep `node` from hearing `peer`. Needs no
+// timeline, and works in fleets of any size.
+bool sim_connectivity_may_miss(const struct sim_node *node, const struct sim_node *peer);
 
 #endif

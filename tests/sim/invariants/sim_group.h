@@ -7,6 +7,7 @@ struct sim_node;
 struct sim_run;
 
 void sim_group_started(struct sim_node *node, struct sim_run *run, const struct definition *definition);
-void sim_group_stepped(struct sim_node *node); // records whether the node considers a running peer dead
+// Records whether an injected fault has made the node consider a running peer dead.
+void sim_group_stepped(struct sim_node *node);
 
 #endif

@@ -161,7 +161,8 @@ static void check_run(struct sim *sim, const struct sim_node *node, const struct
         sim_exempt_if(sim->check->is_time_unknown || sim_check_was_early(sim, start), EXEMPT_ACCURATE_CLOCK);
     bool is_then = matches_time(sim, row->started_ms, start->started_wall_ms, start->started_ms) &&
                    matches_time(sim, row->ended_ms, start->ended_wall_ms, start->ended_ms);
-    if (!sim_rule_unless(sim, SIM_RULE_ACCURATE, row->status == start->status || start->is_judged, forged) ||
+    if (!sim_rule_unless(sim, SIM_RULE_ACCURATE, row->status == start->status,
+                         start->is_judged ? EXEMPT_ACCURATE_JUDGED : forged) ||
         !sim_rule_unless(sim, SIM_RULE_ACCURATE, is_then, forged ? forged : clock))
         sim_fail(sim, "%s reports %s as %s from %lld to %lld, but it was %s from %lld to %lld",
                  node->identity->name, row->job, ledger_status_text(row->status), (long long)row->started_ms,
@@ -220,6 +221,18 @@ static bool predates_job(const struct sim *sim, const struct control_run *row)
     return false;
 }
 
+// Returns whether the row counts dropped events instead of due times. The job must have had such a trigger.
+static bool is_dropped_event(const struct sim *sim, const struct control_run *row)
+{
+    const enum reason_code code = reason_code(row->reason);
+    if (code != REASON_EVENT_THROTTLED && code != REASON_RATE_EXPIRED && code != REASON_TRIGGERS_EDITED)
+        return false;
+    for (size_t i = 0; i < sim->jobs->version_count; i++)
+        if (sim->jobs->versions[i].waits && strcmp(sim->jobs->versions[i].job, row->job) == 0)
+            return true;
+    return false;
+}
+
 static void read_row(struct sim *sim, const struct sim_node *node, const struct control_run *row,
                      struct sim_outcomes *outcomes)
 {
@@ -249,9 +262,7 @@ static void read_row(struct sim *sim, const struct sim_node *node, const struct 
         outcomes->manual_by_status[row->status]++;
         return;
     }
-    if (reason_code(row->reason) == REASON_EVENT_THROTTLED ||
-        reason_code(row->reason) == REASON_RATE_EXPIRED ||
-        reason_code(row->reason) == REASON_TRIGGERS_EDITED) {
+    if (is_dropped_event(sim, row)) {
         outcomes->throttled_rows++;
         outcomes->throttled += (size_t)row->count;
         return;
@@ -451,11 +462,16 @@ static bool is_changing(const struct sim *sim, const struct sim_outcome *outcome
     return false;
 }
 
-size_t sim_outcomes_differ(const struct sim *sim, const struct sim_outcomes *a, const struct sim_outcomes *b)
+size_t sim_outcomes_differ(struct sim *sim, const struct sim_outcomes *a, const struct sim_outcomes *b)
 {
     size_t count = a->count > b->count ? a->count - b->count : b->count - a->count;
-    for (size_t i = 0; i < a->count && i < b->count; i++)
-        count += a->items[i].due_ms != b->items[i].due_ms ||
-                 (a->items[i].status != b->items[i].status && !is_changing(sim, &a->items[i]));
+    for (size_t i = 0; i < a->count && i < b->count; i++) {
+        const struct sim_outcome *one = &a->items[i], *other = &b->items[i];
+        if (one->due_ms != other->due_ms)
+            count++;
+        else if (one->status != other->status)
+            count += !sim_rule_unless(sim, SIM_RULE_SAME, false,
+                                      sim_exempt_if(is_changing(sim, one), EXEMPT_SAME_CHANGING));
+    }
     return count;
 }

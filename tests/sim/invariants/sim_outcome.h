@@ -40,6 +40,6 @@ struct sim_outcomes sim_outcomes_check(struct sim *sim, struct sim_node *node, c
 bool sim_outcome_is_forgotten(const struct sim *sim, int64_t due_ms);
 void sim_outcomes_deinit(struct sim_outcomes *outcomes);
 // Counts the due times whose outcome differs between `a` and `b`, which was queried just after `a`.
-size_t sim_outcomes_differ(const struct sim *sim, const struct sim_outcomes *a, const struct sim_outcomes *b);
+size_t sim_outcomes_differ(struct sim *sim, const struct sim_outcomes *a, const struct sim_outcomes *b);
 
 #endif

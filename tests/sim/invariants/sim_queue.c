@@ -17,30 +17,47 @@ static bool uses_slots(const struct sim_node *node, const struct sim_run *run)
     return !run->frozen_since_ms && !run->is_stopping && (run->is_pinned || node->sim->now_ms >= synced_ms);
 }
 
-// Checks capacity and parallelism at a start. Skips runs of an earlier process if the node has lost data.
-void sim_queue_started(struct sim_node *node, const struct sim_run *run, const struct definition *definition)
+struct load {
+    uint64_t slots, gpus, of_job;
+};
+
+// Sums up the starting run and the other live ones. An adopted run is one of an earlier network process.
+static struct load sum_load(const struct sim_node *node, const struct sim_run *run, bool includes_adopted)
 {
     const struct sim_runner *runner = &node->runner;
-    uint64_t slots = run->is_pinned ? run->slots : 0, gpus = run->gpus, of_job = 1;
+    struct load load = {run->is_pinned ? run->slots : 0, run->gpus, 1};
     for (size_t i = runner->open; i < runner->run_count; i++) {
         const struct sim_run *other = runner->runs[i];
-        if (other == run || other->state != SIM_RUN_LIVE ||
-            (other->forks != run->forks && node->has_lost_data))
+        if (other == run || other->state != SIM_RUN_LIVE || (other->forks != run->forks && !includes_adopted))
             continue;
-        slots +=
+        load.slots +=
             uses_slots(node, other) && (other->is_pinned || other->forks == run->forks) ? other->slots : 0;
-        gpus += other->gpus;
-        of_job += hash_equal(&other->job, &run->job);
+        load.gpus += other->gpus;
+        load.of_job += hash_equal(&other->job, &run->job);
     }
-    bool fits = slots <= resources_capacity(&node->capacity, RESOURCES_SLOTS) &&
-                gpus <= resources_capacity(&node->capacity, "gpu");
-    if (!sim_rule(node->sim, SIM_RULE_CAPACITY, fits))
+    return load;
+}
+
+static bool fits(const struct sim_node *node, struct load load)
+{
+    return load.slots <= resources_capacity(&node->capacity, RESOURCES_SLOTS) &&
+           load.gpus <= resources_capacity(&node->capacity, "gpu");
+}
+
+// Checks capacity and parallelism at a start.
+void sim_queue_started(struct sim_node *node, const struct sim_run *run, const struct definition *definition)
+{
+    const struct load all = sum_load(node, run, true), known = sum_load(node, run, !node->has_lost_data);
+    const uint64_t limit = (uint64_t)definition->max_parallel * MAX_OF(definition->fanout.count, 1U);
+    if (!sim_rule_unless(node->sim, SIM_RULE_CAPACITY, fits(node, all),
+                         sim_exempt_if(node->has_lost_data && fits(node, known), EXEMPT_QUEUE_LOST_DATA)))
         sim_fail(node->sim, "%s starts %s, exceeding its capacity with %llu slots and %llu gpus in use",
-                 node->identity->name, definition->name, (unsigned long long)slots, (unsigned long long)gpus);
-    if (definition->max_parallel &&
-        !sim_rule(node->sim, SIM_RULE_PARALLEL,
-                  of_job <= definition->max_parallel * MAX_OF(definition->fanout.count, 1U)))
-        sim_fail(node->sim, "%s has %llu runs of %s", node->identity->name, (unsigned long long)of_job,
+                 node->identity->name, definition->name, (unsigned long long)all.slots,
+                 (unsigned long long)all.gpus);
+    if (limit &&
+        !sim_rule_unless(node->sim, SIM_RULE_PARALLEL, all.of_job <= limit,
+                         sim_exempt_if(node->has_lost_data && known.of_job <= limit, EXEMPT_QUEUE_LOST_DATA)))
+        sim_fail(node->sim, "%s has %llu runs of %s", node->identity->name, (unsigned long long)all.of_job,
                  definition->name);
 }
 

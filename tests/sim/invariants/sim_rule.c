@@ -46,7 +46,7 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_DISPATCH] =
             "an executor does not start a dispatched attempt after answering a later takeover",
         [SIM_RULE_FANOUT] = "a fan-out run is ok only if all of its tasks are",
-        [SIM_RULE_GROUP] = "a group never exceeds its limit while no node is considered dead",
+        [SIM_RULE_GROUP] = "a group never exceeds its limit while its nodes are connected",
         [SIM_RULE_REPEATED] = "no run is repeated that ended 10 s before a fault",
         [SIM_RULE_MISSED] = "no due time is missed once an eligible node has been connected for 15 s",
         [SIM_RULE_LISTED] = "every duplicate execution is eventually listed",

@@ -200,7 +200,7 @@ static bool has_same_records(const struct self *a, const struct self *b)
 }
 
 // Returns whether another node has the same jobs and directory. A restore must not destroy the only copy of a
-// signed record, or the fleet could not agree on jobs and members (seed 1310000013).
+// signed record, or the fleet could not agree on jobs and members.
 static bool is_known_elsewhere(const struct random_run *world, const struct sim_node *node)
 {
     const struct sim *sim = world->sim;

@@ -9,7 +9,7 @@
 //   before the run's date until 3 s after it asks. Then the run starts, whatever the other nodes do.
 // - Caught up: a run that may wait (an event, or --catch-up all) starts in the end. Exempt are runs whose
 //   votes were cast amid a fault or list change, that a seal, a low-water mark or a clock jump may have
-//   expired, that were skipped, or that a later pause or new schedule left `missed`.
+//   expired, or that a later pause or new schedule left `missed` or `skipped`.
 //
 // None applies during a pause, while the poison-job guard holds the job back, or to a run whose schedule is
 // replaced in the 300 ms before it is due. Runs may be missed in a fleet that has lost the time.
@@ -217,8 +217,6 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
     if ((run->status == LEDGER_MISSED || run->status == LEDGER_SKIPPED) &&
         MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
         return EXEMPT_VOTING_CHANGED;
-    if (run->status == LEDGER_SKIPPED)
-        return EXEMPT_VOTING_SKIPPED;
     if ((run->status == LEDGER_MISSED || run->was_too_old) &&
         run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
         return EXEMPT_VOTING_CLOCK;

@@ -148,8 +148,9 @@ static unsigned find_holders(struct sim *sim, const char *key)
     return holders;
 }
 
+// Returns whether a majority has stored the vote for the start, if the nodes in `presumed` have.
 static bool has_durable_majority(struct voting_world *world, const struct sim_node *node,
-                                 const struct sim_run *started)
+                                 const struct sim_run *started, unsigned presumed)
 {
     for (size_t i = world->vote_count; i-- > 0;) {
         const struct ballot_value *value = &world->votes[i].value;
@@ -157,8 +158,8 @@ static bool has_durable_majority(struct voting_world *world, const struct sim_no
             value->attempt != started->start.attempt || !node_id_equal(&value->node, &node->identity->id))
             continue;
         const struct voting_list *list = FIND_BY(world->lists, world->list_count, id, &value->list);
-        if (list && voting_is_majority(find_holders(world->sim, world->votes[i].key) | world->recovering,
-                                       list->voters))
+        if (list &&
+            voting_is_majority(find_holders(world->sim, world->votes[i].key) | presumed, list->voters))
             return true;
     }
     return false;
@@ -196,7 +197,11 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
     voting_expect(
         world, SIM_RULE_ONCE, job, run,
         (struct voting_verdict){.holds = run->shard_count == start->task.count && (!earlier || is_retry)});
-    run->lacked_votes |= !has_durable_majority(world, node, started);
+    if (!has_durable_majority(world, node, started, world->recovering))
+        run->lacked_votes = true;
+    else if (world->recovering)
+        sim_rule_unless(sim, SIM_RULE_DURABLE, has_durable_majority(world, node, started, 0),
+                        EXEMPT_DURABLE_RESTORED);
     world->totals[VOTING_STARTS]++;
     note_moment(world, AT_START, node);
 }

@@ -9,8 +9,6 @@
 
 #include <string.h>
 
-enum { RULE_DUE = 4 };
-
 static void create_files(struct sim_runner *runner)
 {
     const struct sim_fleet *fleet = runner->node->sim->fleet;
@@ -95,16 +93,6 @@ void sim_authorize_record(struct sim_runner *runner, const struct frame *frame)
     sim_authorize_parked(runner, &answer);
 }
 
-static bool was_valid_when_sent(const struct check *denied)
-{
-    if (denied->rule != RULE_DUE)
-        return false;
-    struct check_context then = *denied->context;
-    then.wall_ms -= (int64_t)((then.boottime_ns - denied->start->sent_boottime_ns) / 1000000);
-    CLEANUP(check_deinit) struct check check = {0};
-    return check_start(&check, &then, denied->start) == 0;
-}
-
 static void deny(struct sim_runner *runner, const struct check *check)
 {
     struct frame denied = {
@@ -112,7 +100,7 @@ static void deny(struct sim_runner *runner, const struct check *check)
     reason_copy(denied.reason, sizeof denied.reason, check->reason.packed);
     runner->denied[check->rule]++;
     if (check->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
-        sim_check_denied(runner->node->sim, runner->node, &denied, was_valid_when_sent(check));
+        sim_check_denied(runner->node->sim, runner->node, &denied);
     else
         runner->real->tokens += 1000;
     sim_runner_send(runner, &denied);
@@ -134,6 +122,7 @@ static void send_ballot(struct sim_runner *runner, const struct check *check)
     for (size_t i = 0; i < sizeof random; i++)
         random[i] = (uint8_t)sim_random(sim, 256);
     ballot_box_draw(&runner->real->ballots, &check->ballot, random, check->context->boottime_ns, &drawn);
+    sim_check_ballot_drawn(sim, runner->node, check->occurrence.job);
     if (sim->witness && sim->witness->on_ballot)
         sim->witness->on_ballot(sim->witness, runner->node, &check->occurrence, buffer_view(&drawn));
     sim_runner_send(runner,

@@ -57,6 +57,7 @@ void sim_host_send_zone(struct sim_runner *runner, const char *name)
 void sim_runner_set_zones(struct sim_runner *runner, const char *zone_file)
 {
     runner->zone_file = zone_file;
+    runner->zones_set_ms = runner->node->sim->now_ms;
     for (size_t i = 0; i < runner->real->zones.count; i++)
         if (runner->real->zones.items[i]->is_wanted)
             sim_host_send_zone(runner, runner->real->zones.items[i]->name);

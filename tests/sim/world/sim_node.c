@@ -492,6 +492,7 @@ static void thaw(struct sim_node *node)
     sim_runner_thaw(&node->runner, node->sim->now_ms - node->stopped_ms);
     if (!node->core)
         return;
+    node->continued_ms = node->sim->now_ms;
     node->gap_ms = node->sim->now_ms - node->stopped_ms;
     if (node->gap_ms > GAP_MS)
         node->gap_end_ms = node->sim->now_ms;

@@ -53,7 +53,7 @@ struct sim_node {
     uint64_t generation;
     uint64_t up_ms; // true time at which the process started
     bool is_stopped;
-    uint64_t stopped_ms;
+    uint64_t stopped_ms, continued_ms; // true times at which the last pause began and ended
     bool is_starved;
     uint64_t starvation;    // incremented to cancel the scheduled stops
     uint64_t gap_ms;        // length of a pause, to report with the next event

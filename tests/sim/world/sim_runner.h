@@ -109,6 +109,7 @@ struct sim_runner {
     const char *when_reading;     // reason given in that denial
     const char *zone_version;     // tzdata version, or NULL for the default
     const char *zone_file;        // file served for every zone; NULL for the real one, "" for none
+    uint64_t zones_set_ms;        // true time at which zone_file last changed
     int directory;                // DIR/runner (sim_files.h)
     struct sim_real_runner *real; // owned (sim_authorize.h)
 };
