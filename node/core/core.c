@@ -178,7 +178,11 @@ static void warn_if_rejected(struct core *core, const struct frame *frame)
 // brings the timestamp closer to now, because the timestamp may date from before the clock went wrong.
 static int64_t corrected_ms(const struct core *core, int64_t reported_ms)
 {
-    int64_t corrected_ms = reported_ms + (clock_is_trusted(&core->self) ? 0 : core->self.clock.correction_ms);
+    const int64_t correction_ms = core->self.clock.correction_ms;
+    // A clock that has just jumped is trusted until the peers reply, but they will accept only a small step.
+    if (clock_is_trusted(&core->self) && llabs(correction_ms) <= CLOCK_FAR_MS)
+        return reported_ms;
+    int64_t corrected_ms = reported_ms + correction_ms;
     bool is_nearer = llabs(corrected_ms - core->self.wall_ms) < llabs(reported_ms - core->self.wall_ms);
     return reported_ms && is_nearer ? corrected_ms : reported_ms;
 }

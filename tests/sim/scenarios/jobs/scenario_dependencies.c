@@ -37,6 +37,28 @@ static void a_chain_runs_once_each_time_its_first_job_does(void **state)
     scenario_end(sim);
 }
 
+// The upstream run ends before the peers have said whether the new time is right.
+static void clock_jump_at_the_end_of_a_run_does_not_break_the_chain(void **state)
+{
+    (void)state;
+    for (int64_t sign = -1; sign <= 1; sign += 2) {
+        struct sim *sim = scenario_begin(31, 3, "2026-09-22 10:00:20");
+        define_chain(sim, MINUTES(2));
+        while (!scenario_starts(sim, "a") && sim->now_ms < MINUTES(3))
+            sim_run(sim, 1);
+        assert_int_equal(scenario_starts(sim, "a"), 1);
+        struct sim_node *node = sim->nodes[sim_check_last_start(sim, "a")->node];
+        sim_run(sim, 995);
+        sim_node_step_clock(node, sign * (int64_t)HOURS(400));
+        sim_run(sim, SECONDS(10));
+        sim_node_step_clock(node, -sign * (int64_t)HOURS(400));
+        sim_run(sim, SECONDS(60));
+        assert_int_equal(scenario_starts(sim, "b"), 1);
+        assert_int_equal(scenario_starts(sim, "c"), 1);
+        scenario_end(sim);
+    }
+}
+
 static void count_missed(const struct control_reply *reply, void *count)
 {
     if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_MISSED)
@@ -463,6 +485,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
+        cmocka_unit_test(clock_jump_at_the_end_of_a_run_does_not_break_the_chain),
         cmocka_unit_test(runs_that_wait_for_the_rate_survive_restarts),
         cmocka_unit_test(edit_without_an_owner_records_each_cause_once),
         cmocka_unit_test(event_that_reaches_the_owner_after_an_edit_is_recorded),
