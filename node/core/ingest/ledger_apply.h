@@ -18,7 +18,6 @@
 #define NODE_CORE_INGEST_LEDGER_APPLY_H
 
 #include "node/core/ingest/late_claims.h"
-#include "proto/base/base.h"
 
 #include <stdbool.h>
 
@@ -36,7 +35,7 @@ enum {
     // lower limit per job and signer, used once all jobs together have LEDGER_APPLY_MANY_COUNT attempts
     LEDGER_APPLY_PER_SIGNER_LOW = 64,
     // Number of attempts, over all jobs, above which LEDGER_APPLY_PER_SIGNER_LOW applies
-    LEDGER_APPLY_MANY_COUNT = BOUND(64 * 1024, 64),
+    LEDGER_APPLY_MANY_COUNT = 64 * 1024,
 };
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.
