@@ -62,7 +62,7 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
     [EXEMPT_VOTING_TOO_OLD] = "at-most-once run not caught up: a seal or a full store expired it",
     [EXEMPT_VOTING_INTERRUPTED] = "at-most-once run not caught up: its votes were cast amid a fault",
     [EXEMPT_TINY_HISTORY] = "tiny: record not replicated, beyond ANTI_ENTROPY_ITEM_COUNT_MAX",
-    [EXEMPT_TINY_EXECUTOR] = "tiny: dispatched run still open (EXECUTOR_UNSTARTED_COUNT_MAX)",
+    [EXEMPT_TINY_EXECUTOR] = "tiny: dispatched run not started (EXECUTOR_UNSTARTED_COUNT_MAX)",
     [EXEMPT_TINY_UPSTREAM] = "tiny: downstream run lost (COMPLETIONS_COUNT_MAX, JOINS_*)",
     [EXEMPT_TINY_JOURNAL] = "tiny: late run denied, below the watermark of the replay guard",
 };

@@ -74,8 +74,7 @@ static void read_starts(struct voting_world *world, const struct voting_job *job
     }
 }
 
-// Returns the nodes of the last attempts of the run's tasks.
-static unsigned nodes_of(const struct sim *sim, const struct voting_occurrence *run)
+unsigned voting_nodes_of(const struct sim *sim, const struct voting_occurrence *run)
 {
     unsigned nodes = 0;
     for (size_t i = 0; i < VOTING_SHARD_COUNT_MAX; i++)
@@ -94,7 +93,7 @@ static bool has_succeeded(const struct sim *sim, const struct voting_occurrence 
 
 // An operator repeats a run that is listed as not run, so that must be true. Only a restore may erase
 // records, except that a fleet that has lost the time may record a missed run under a date far ahead.
-static struct voting_verdict judge_outcome(const struct voting_world *world,
+static struct voting_verdict judge_outcome(const struct voting_world *world, const struct voting_job *job,
                                            const struct voting_occurrence *run)
 {
     if (run->status == LEDGER_OK)
@@ -102,7 +101,9 @@ static struct voting_verdict judge_outcome(const struct voting_world *world,
     if (run->status == LEDGER_OPEN && world->was_time_lost && !run->ballot_ms &&
         run->ready_ms < world->far_clock_repaired_ms)
         return (struct voting_verdict){false, EXEMPT_VOTING_CLOCK};
-    unsigned informed = nodes_of(world->sim, run);
+    if (SIM_IS_TINY && run->status == LEDGER_OPEN && voting_has_full_executor(world->sim, job, run))
+        return (struct voting_verdict){false, EXEMPT_TINY_EXECUTOR};
+    unsigned informed = voting_nodes_of(world->sim, run);
     bool holds = false;
     if (run->status == LEDGER_OPEN)
         informed = (run->origin | run->executors) ? run->origin | run->executors : world->all;
@@ -130,7 +131,7 @@ static void check_run(struct voting_world *world, const struct voting_job *job,
                                               sim_exempt_if(world->vote_limit, EXEMPT_DURABLE_STORE_FULL)});
     if (run->ready_ms)
         voting_check_liveness(world, job, run);
-    voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, run));
+    voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, job, run));
 }
 
 void voting_check(struct voting_world *world)
@@ -146,7 +147,7 @@ void voting_check(struct voting_world *world)
             if (upstream && upstream->status == LEDGER_OK) {
                 run->ready_ms = upstream->ended_ms;
                 run->origin = has_succeeded(world->sim, upstream)
-                                  ? upstream->origin | nodes_of(world->sim, upstream)
+                                  ? upstream->origin | voting_nodes_of(world->sim, upstream)
                                   : world->all;
             }
             if (run->ready_ms || run->started_ms)

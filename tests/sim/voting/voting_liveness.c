@@ -9,11 +9,13 @@
 //   before the run's date until 3 s after it asks. Then the run starts, whatever the other nodes do.
 // - Caught up: a run that may wait (an event, or --catch-up all) starts in the end. Exempt are runs whose
 //   votes were cast amid a fault or list change, that a seal, a low-water mark or a clock jump may have
-//   expired, or that a later pause or new schedule left `missed` or `skipped`.
+//   expired, that fell due during another run without --busy queue, or that a later pause or new schedule
+//   left `missed` or `skipped`.
 //
 // None applies during a pause, while the poison-job guard holds the job back, or to a run whose schedule is
 // replaced in the 300 ms before it is due. Runs may be missed in a fleet that has lost the time.
 #include "crdt/voter_list.h"
+#include "node/core/ownership/remote_executor.h"
 #include "tests/sim/voting/voting_world.h"
 
 enum { PROMPT_MS = 10000, ROUND_MS = 3000, EARLY_MS = 250, BUSY_MARGIN_MS = 200, BALLOT_INTERVAL_MS = 5000 };
@@ -217,6 +219,8 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
     if ((run->status == LEDGER_MISSED || run->status == LEDGER_SKIPPED) &&
         MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
         return EXEMPT_VOTING_CHANGED;
+    if (job->options.busy != DEFINITION_BUSY_QUEUE && was_busy(job, run) && run->status == LEDGER_SKIPPED)
+        return EXEMPT_MISSED_BUSY;
     if ((run->status == LEDGER_MISSED || run->was_too_old) &&
         run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
         return EXEMPT_VOTING_CLOCK;
@@ -237,6 +241,19 @@ static bool is_quarantined(const struct voting_job *job, const struct voting_occ
     return has_lost && (run->reason == REASON_QUARANTINED || run->reason == REASON_QUARANTINED_ON_NODE);
 }
 
+bool voting_has_full_executor(const struct sim *sim, const struct voting_job *job,
+                              const struct voting_occurrence *run)
+{
+    for (size_t i = 0; job->options.parts.count && i < sim->node_count; i++) {
+        size_t count = 0;
+        for (const struct voting_occurrence *other = job->runs; other < run; other++)
+            count += (other->executors & ~voting_nodes_of(sim, other)) >> i & 1;
+        if (count >= EXECUTOR_UNSTARTED_COUNT_MAX)
+            return true;
+    }
+    return false;
+}
+
 // Returns an exemption from all three rules.
 static enum sim_exemption excuse_start(const struct voting_world *world, const struct voting_job *job,
                                        const struct voting_occurrence *run)
@@ -248,6 +265,8 @@ static enum sim_exemption excuse_start(const struct voting_world *world, const s
         return EXEMPT_VOTING_CHANGED;
     if (world->was_time_lost && run->status == LEDGER_MISSED)
         return EXEMPT_VOTING_CLOCK;
+    if (SIM_IS_TINY && voting_has_full_executor(world->sim, job, run))
+        return EXEMPT_TINY_EXECUTOR;
     return sim_exempt_if(stop_count >= 2 && is_quarantined(job, run), EXEMPT_MISSED_POISON);
 }
 

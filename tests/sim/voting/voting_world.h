@@ -128,6 +128,9 @@ void voting_observe(struct voting_world *world); // records the state of the fle
 unsigned voting_healthy_nodes(const struct voting_world *world);
 bool voting_is_calm(const struct voting_world *world, int64_t for_ms); // all were healthy and connected
 bool voting_was_restored(const struct voting_world *world, unsigned nodes, int64_t since_ms);
+// Returns true if a node has drawn ballots in vain for so many earlier runs that it accepts no more shards.
+bool voting_has_full_executor(const struct sim *sim, const struct voting_job *job,
+                              const struct voting_occurrence *run);
 void voting_check_liveness(struct voting_world *world, const struct voting_job *job,
                            const struct voting_occurrence *run);
 
@@ -139,6 +142,8 @@ struct voting_verdict {
 // Fails the simulation with a description of the run, unless the rule holds or is excused.
 void voting_expect(struct voting_world *world, enum sim_rule rule, const struct voting_job *job,
                    const struct voting_occurrence *run, struct voting_verdict verdict);
+// Returns the nodes of the last attempts of the run's tasks.
+unsigned voting_nodes_of(const struct sim *sim, const struct voting_occurrence *run);
 void voting_check(struct voting_world *world);
 
 #endif
