@@ -8,6 +8,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/ledger/retry_backoff.h"
 #include "proto/record/transient_job.h"
 
 static void forget(struct ledger *ledger, const char *name)
@@ -24,6 +25,24 @@ static bool is_long_deleted(const struct ledger *ledger, const struct table_job 
                                             clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
 }
 
+// Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
+// the failure tells the next owner about that retry (ledger/retry_backoff.h).
+static int64_t oldest_retry_ms(const struct ledger *ledger, const struct job *job)
+{
+    const int64_t expired_ms =
+        ledger->self->wall_ms - INT64_C(2) * 24 * 3600 * 1000; // a day each to wait and to run
+    const struct definition *definition = job ? jobs_definition(ledger->jobs, job) : NULL;
+    int64_t oldest_ms = INT64_MAX;
+    for (size_t i = 0; definition && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
+        struct retry retry;
+        if (filed_ms && retry_find(definition, due, &retry) && retry.start_ms > expired_ms)
+            oldest_ms = MIN_OF(oldest_ms, filed_ms);
+    }
+    return oldest_ms == INT64_MAX ? 0 : oldest_ms;
+}
+
 static void trim(struct ledger *ledger, const char *name)
 {
     const struct jobs_retention history = jobs_retention(ledger->jobs, name);
@@ -31,6 +50,7 @@ static void trim(struct ledger *ledger, const char *name)
                                        .class = EFFECT_WRITE_MUST,
                                        .job = name,
                                        .before_ms = history.since_ms,
+                                       .after_ms = oldest_retry_ms(ledger, jobs_find(ledger->jobs, name)),
                                        .keep_runs = history.drop_runs};
     if (history.since_ms || history.drop_runs)
         outbox_write(&ledger->self->outbox, &write);

@@ -51,8 +51,7 @@ static int plan_retention(struct commit *commit, const struct effect_write *writ
     while (index < commit->task_count && strcmp(commit->tasks[index].job, write->job) != 0)
         index++;
     GROW(commit->tasks, index + 1, commit->task_capacity);
-    int outcome =
-        prune_plan(commit->database, write->job, write->before_ms, write->keep_runs, &commit->tasks[index]);
+    int outcome = prune_plan_write(commit->database, write, &commit->tasks[index]);
     if (!outcome)
         commit->task_count = MAX_OF(commit->task_count, index + 1);
     return outcome;

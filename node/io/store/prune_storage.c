@@ -147,6 +147,14 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
     return outcome;
 }
 
+int prune_plan_write(struct database *database, const struct effect_write *write, struct prune_task *ret_task)
+{
+    const int outcome = prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
+    if (!outcome && write->after_ms)
+        ret_task->cut_ms = MIN_OF(ret_task->cut_ms, write->after_ms);
+    return outcome;
+}
+
 bool prune_is_done(const struct prune_task *task)
 {
     return task->from_ms >= task->cut_ms;
@@ -352,8 +360,10 @@ static int drop_largest(struct database *database, const struct prune_progress *
 {
     static const char output[] =
         "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
+    static const char pinned[] =
+        "SELECT 4 * (SELECT COUNT(*) FROM item WHERE " ANSWERS_CAUSE ") > 3 * (SELECT COUNT(*) FROM item)";
     const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
-    int64_t output_bytes = 0;
+    int64_t output_bytes = 0, is_pinned = 0;
     int outcome = database_number(database, output, NULL, &output_bytes);
     // Output goes first only if it is what fills the database.
     const bool is_history = (uint64_t)output_bytes < used / 3;
@@ -361,11 +371,15 @@ static int drop_largest(struct database *database, const struct prune_progress *
         outcome = drop_oldest_tasks(database, count);
     if (!outcome && !*count && is_history)
         outcome = shorten_longest(database, 2 * batch_count, count);
-    if (!outcome && !*count && (uint64_t)output_bytes < used / 8)
+    // If 3/4 of the items must stay, deleting the rest would erase the other jobs' history and gain little.
+    if (!outcome && !*count)
+        outcome = database_number(database, pinned, NULL, &is_pinned);
+    const bool has_little_output = (uint64_t)output_bytes < used / 8;
+    if (!outcome && !*count && has_little_output && !is_pinned)
         outcome = drop_oldest_items(database, batch_count, count);
-    if (!outcome && !*count)
+    if (!outcome && !*count && !(has_little_output && is_pinned))
         outcome = drop_oldest_output(database, (batch_count + 7) / 8, count);
-    if (!outcome && !*count)
+    if (!outcome && !*count && !is_pinned)
         outcome = drop_oldest_items(database, batch_count, count);
     return outcome;
 }

@@ -43,7 +43,7 @@ static void perform(struct sim_disk *disk, const struct effect_write *write)
     int outcome = writer_perform(&disk->database, write);
     struct prune_task task = {0};
     if (write->kind == EFFECT_WRITE_RETAIN && disk->prunes)
-        outcome = prune_plan(&disk->database, write->job, write->before_ms, write->keep_runs, &task);
+        outcome = prune_plan_write(&disk->database, write, &task);
     while (!outcome && !prune_is_done(&task))
         outcome = prune_step(&disk->database, &task);
     assert(outcome == 0);

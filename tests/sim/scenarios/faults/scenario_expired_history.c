@@ -257,6 +257,24 @@ static void honest_returning_node_is_not_accused(void **state)
     }
 }
 
+static void waiting_retry_outlasts_the_history(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                     .at_ms = sim_wall_ms(sim) + (int64_t)SECONDS(30),
+                                                     .keep_ms = MINUTES(1),
+                                                     .retry_times = 1,
+                                                     .retry_delay_ms = MINUTES(7),
+                                                     .work = {"for=1000", "exit=1"}});
+    sim_run(sim, MINUTES(5));
+    reboot_all(sim);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "job"), 2);
+    assert_int_equal(count_items(sim->nodes[0], LEDGER_FAILED), 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -265,6 +283,7 @@ int main(void)
         cmocka_unit_test(returning_owner_repeats_no_pruned_due_time),
         cmocka_unit_test(returning_owner_repeats_no_day_that_others_caught_up),
         cmocka_unit_test(backfill_ages_from_when_it_ran),
+        cmocka_unit_test(waiting_retry_outlasts_the_history),
         cmocka_unit_test(honest_returning_node_is_not_accused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
