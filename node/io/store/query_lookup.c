@@ -79,14 +79,19 @@ static int load_meta(struct result_set *set)
                      "FROM ("                                                                                \
                      "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM    \
                      " AND (r.first - i.first) % i.step = 0) d))"
+// True for a numbered task of a batch's chunk that has succeeded. The record of the whole chunk stands for
+// it.
+#define IS_DONE_TASK                                                                                         \
+    "(substr(target, 1, 8) IS zeroblob(8) AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "     \
+    "FROM item WHERE target = x'' AND status = 9 AND cause IS NOT NULL AND job GLOB '*.tmp[0-9]*'))"
+#define IS_LOADED_BY_CAUSE "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR job GLOB '*.tmp*'))"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
 // time.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
-    "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR "
-    "cause IN (" SCHEMA_CAUSES ") OR (cause IS NOT NULL AND job GLOB '*.tmp*') "
-    "OR " LACKS_RESULT ")"
+    "AND count = 1 AND NOT " IS_LOADED_BY_CAUSE " AS is_old FROM item i WHERE NOT " IS_DONE_TASK
+    " AND (at >= ?1 OR last >= ?1 OR " IS_LOADED_BY_CAUSE " OR " LACKS_RESULT "))"
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
     "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";

@@ -101,12 +101,49 @@ static void finished_batches_displace_only_their_own_tasks(void **state)
     assert_int_equal(count_of("main/b.00000003.tmp999999"), 1);
 }
 
+static void tasks_of_a_successful_chunk_are_not_loaded(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    put_chunk(1, true);
+    put_chunk(2, false);
+    support_store_reload(fixture, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 1 + CHUNK_TASK_COUNT);
+    support_rows_deinit(&rows);
+}
+
+static void runs_that_must_stay_displace_no_other_history(void **state)
+{
+    (void)state;
+    support_store_close(fixture);
+    fixture->options.size_max_bytes = 256 * 1024;
+    support_store_open(fixture);
+    put_tasks(1, &(struct node_id){{0}}, 1);
+    for (uint32_t i = 0; i < 500; i++) {
+        struct buffer body = {0};
+        struct ledger_occurrence request = support_due("often", 0);
+        buffer_add_u32(&body, i);
+        request.cause = support_store_sign(fixture, 1, ENVELOPE_RUN_REQUEST, &body);
+        struct ledger_result result = support_result(&request, LEDGER_OK);
+        result.started_ms = result.ended_ms = SUPPORT_WALL_MS + (100 + i) * MINUTE_MS;
+        support_store_result(fixture, &result);
+        if (i % 50 == 49)
+            support_store_settle(fixture);
+    }
+    assert_int_equal(count_of("main/often"), 500);
+    assert_int_equal(count_of("main/p"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(finished_batches_displace_only_their_own_tasks, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(tasks_of_a_successful_chunk_are_not_loaded, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(runs_that_must_stay_displace_no_other_history, support_store_set_up,
                                         support_store_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
