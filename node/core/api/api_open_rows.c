@@ -37,7 +37,7 @@ static void add_rows(const struct api *api, struct answer *answer, const struct 
     for (size_t i = 0; i < job->open->count; i++) {
         const struct open_item *item = &job->open->items[i];
         struct history_item row = {.incarnation = job->incarnation,
-                                   .key = open_key(item),
+                                   .key = open_key(api->jobs, job, item),
                                    .last_due_ms = open_is_range(item) ? item->last_ms : 0,
                                    .count = 1,
                                    .at_ms = item->first_ms};

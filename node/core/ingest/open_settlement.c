@@ -129,7 +129,7 @@ static bool is_foreign_task(const struct ingest *ingest, const struct job *job,
 static void settle_cause(struct ingest *ingest, struct job *job, struct open_item *item,
                          const struct answer *answer)
 {
-    const struct attempts_key key = open_key(item);
+    const struct attempts_key key = open_key(ingest->jobs, job, item);
     const enum evidence_state state =
         evidence_judge(ingest->jobs, job, evidence_query_horizon_ms(ingest->jobs, job), item->first_ms);
     // The run for an expired cause below the mark may have been deleted, which counts like finding it
@@ -151,6 +151,11 @@ static void settle_cause(struct ingest *ingest, struct job *job, struct open_ite
     else if (!is_found &&
              (state == EVIDENCE_AWAITED || !is_owner(job) || ingest->self->wall_ms > item->last_ms))
         return;
+    else if (is_found && job->spec.is_per_node) // only a replica would get the records of its task back
+        attempts_skip(&job->attempts, &(struct ledger_skip){.occurrence = jobs_occurrence(job, &key),
+                                                            .status = LEDGER_SKIPPED,
+                                                            .reason = "",
+                                                            .at_ms = ingest->self->wall_ms});
     else if (is_owner(job) && item->first_ms < evidence_horizon_ms(ingest->jobs, job))
         return; // the trigger would list it again
     open_replace(job, item, NULL);

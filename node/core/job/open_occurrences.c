@@ -27,10 +27,11 @@ bool open_is_range(const struct open_item *item)
     return hash_is_zero(&item->cause);
 }
 
-struct attempts_key open_key(const struct open_item *item)
+struct attempts_key open_key(const struct jobs *jobs, const struct job *job, const struct open_item *item)
 {
     return (struct attempts_key){.schedule_version = item->schedule_version,
                                  .trigger = item->trigger,
+                                 .target = jobs_target(jobs, job),
                                  .due_ms = open_is_range(item) ? item->first_ms : 0,
                                  .cause = item->cause};
 }
@@ -76,12 +77,15 @@ void open_replace(struct job *job, struct open_item *item, const struct open_ite
 // The due times of an earlier schedule are left to ingest/retired_schedules.h.
 static bool is_obsolete(const struct job *job, const struct open_item *item)
 {
-    if (item->trigger != OCCURRENCE_RUN_REQUEST &&
-        (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count))
-        return true;
+    return item->trigger != OCCURRENCE_RUN_REQUEST &&
+           (item->schedule_version != job->spec.schedule_version || item->trigger >= job->trigger_count);
+}
+
+static bool has_run(const struct jobs *jobs, const struct job *job, const struct open_item *item)
+{
     if (open_is_range(item))
         return false;
-    const struct attempts_key key = open_key(item);
+    const struct attempts_key key = open_key(jobs, job, item);
     return item->trigger == OCCURRENCE_RUN_REQUEST
                ? FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause) != NULL
                : attempts_find(&job->attempts, &key) != NULL;
@@ -348,7 +352,8 @@ void open_tidy(struct jobs *jobs, struct job *job)
     // A per-node job has open items only after damage to this node's storage.
     const int64_t until_ms = job->spec.is_per_node ? evidence_horizon_ms(jobs, job) : INT64_MAX;
     for (size_t i = open->count; i-- > 0;)
-        if (is_obsolete(job, &open->items[i]) || open->items[i].first_ms >= until_ms)
+        if (is_obsolete(job, &open->items[i]) || has_run(jobs, job, &open->items[i]) ||
+            open->items[i].first_ms >= until_ms)
             open_replace(job, &open->items[i], NULL);
     if (open->is_unwritten)
         write_list(jobs, job);

@@ -72,7 +72,8 @@ size_t open_list_newest(const struct job *job, struct message_range *ranges, siz
 bool open_import(struct jobs *jobs, struct job *job, const struct message_open *ranges, size_t count);
 
 bool open_is_range(const struct open_item *item);
-struct attempts_key open_key(const struct open_item *item); // the key of the item's first occurrence
+// Returns the key of the item's first occurrence; for a per-node job, that of this node's task.
+struct attempts_key open_key(const struct jobs *jobs, const struct job *job, const struct open_item *item);
 // Returns the time up to which all of the trigger's due times are neither open nor unhandled.
 int64_t open_decided_ms(const struct job *job, const struct trigger_state *state);
 // Returns the listed item that equals `item`, or NULL. The pointer is valid until the list changes.

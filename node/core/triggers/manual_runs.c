@@ -99,7 +99,9 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
 // not make a run known, because an executor stores only its own tasks.
 static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
-    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash};
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .cause = row->record->id.hash};
     const int64_t at_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
     if (row->body.from_ms && FIND_BY(job->attempts.items, job->attempts.count, key.cause, &key.cause))
         return at_ms < evidence_horizon_ms(schedule->jobs, job);
