@@ -44,6 +44,7 @@
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -332,9 +333,28 @@ static void handle_stored(struct core *core, uint64_t ticket)
     join_server_settled(&core->ingest);
 }
 
+// Signs the record of this node's datagram key again if damage has destroyed it. Peers need it to open a
+// link.
+static void restore_keys_record(struct core *core)
+{
+    const struct directory_node *node = directory_find(&core->self.directory, &core->self.id);
+    if (!node || node->has_keys)
+        return;
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct node_keys keys = {.serial = 1, .admission = node->records->id.hash};
+    struct ingest_result result;
+    const int error = crypto_scalarmult_base(keys.datagram_key.b, core->self.datagram_secret);
+    assert(!error);
+    snprintf(keys.version, sizeof keys.version, "%s", core->self.version);
+    node_keys_encode(&keys, &body);
+    envelope_sign(&core->self.signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
+    ingest_record(&core->ingest, buffer_view(&envelope), INGEST_JOINING, &result);
+}
+
 static void finish_loading(struct core *core)
 {
     ingest_retry(&core->ingest);
+    restore_keys_record(core);
     fleet_loaded(core);
     core->self.is_loaded = true;
     runner_feed_all(&core->self);

@@ -24,6 +24,7 @@
 #include "node/io/store/store.h"
 #include "node/io/timer.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/idle_memory.h"
 #include "node/os/process_log.h"
 #include "node/os/sleep_gap.h"
@@ -456,7 +457,15 @@ static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     uint32_t random_bits;
     clock_entropy(&random_bits, sizeof random_bits);
+    CLEANUP(buffer_deinit) struct buffer recovery = {0};
+    if (lseek(CHILD_RECOVERY_FD, 0, SEEK_SET) == 0)
+        file_read(CHILD_RECOVERY_FD, INT32_MAX, &recovery);
+    struct reader reader = reader_of(buffer_view(&recovery));
+    const int64_t repaired_ms = (int64_t)reader_u64(&reader);
     const struct store_options options = {.size_max_bytes = daemon->options.store_size_bytes,
+                                          .identity = reader.rest,
+                                          .repaired_ms =
+                                              agent_keys_repair(CHILD_NET_FD) ? clock_wall_ms() : repaired_ms,
                                           .on_progress = beat_while_opening};
     int outcome = store_open(store_name, &options, &daemon->store);
     if (!outcome)
@@ -475,8 +484,11 @@ static bool load_keys(struct agent_keys *ret_keys)
             EFFECT_ERROR,
             "this node has no keys; run `katydid init` to create a fleet or `katydid join` to join one");
     else if (result)
-        process_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
-                    result == -EBADMSG ? "the file is corrupt" : strerror(-result));
+        process_log(EFFECT_ERROR, "%s",
+                    reason_text(reason_make(REASON_IDENTITY_UNREADABLE, "net/keys",
+                                            result == -EBADMSG ? "damaged" : strerror(-result))
+                                    .packed)
+                        .text);
     return !result;
 }
 

@@ -76,8 +76,8 @@ int file_update_write(struct file_update *update, struct bytes content, mode_t m
     int error = file_update_begin(update);
     if (!error)
         error = file_write(update->fd, content);
-    if (!error &&
-        (fchmod(update->fd, mode) != 0 || (user != (uid_t)-1 && fchown(update->fd, user, group) != 0)))
+    if (!error && ((mode != 0600 && fchmod(update->fd, mode) != 0) || // the sandbox forbids fchmod
+                   (user != (uid_t)-1 && fchown(update->fd, user, group) != 0)))
         error = -errno;
     error = file_update_finish(update, error);
     if (update->fd >= 0)

@@ -160,8 +160,12 @@
     ROW(RECORD_NOT_WRITTEN, OTHER, "cannot write the record: {error}") \
     ROW(RECORD_REFUSED, OTHER, "{error}") \
     ROW(STATE_FILE_ERROR, OTHER, "runner/{file}: {error}") \
+    ROW(IDENTITY_UNREADABLE, OTHER, \
+        "{file}: {error}; restore that file, or run `katydid invite` on another node, then " \
+        "`katydid join --new-identity -` here") \
     ROW(AUTHORITY_OTHER_FLEET, OTHER, \
-        "runner/authority does not begin with this fleet's first (genesis) record") \
+        "runner/authority does not begin with this fleet's first (genesis) record; copy that file from " \
+        "another node") \
     ROW(NODE_NOT_SET_UP, OTHER, \
         "runner/pin is missing, so no node is set up here: run `katydid init` to create a fleet or " \
         "`katydid join` to join one") \

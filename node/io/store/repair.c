@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/io/store/row_writer.h"
 #include "node/io/store/salvage.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
@@ -84,6 +85,23 @@ static int name_lost_jobs(struct database *database)
     return outcome ? outcome : database_execute(database, store);
 }
 
+// Stores the runner's copy of the records without which no peer would talk to this node.
+static int restore_identity(struct database *database, struct bytes identity)
+{
+    int outcome = 0;
+    for (struct reader reader = reader_of(identity); !outcome && reader.rest.size;) {
+        struct effect_write write = {.kind = EFFECT_WRITE_RECORD};
+        struct envelope envelope;
+        reader_copy(&reader, write.record.b, sizeof write.record.b);
+        write.envelope = reader_bytes(&reader, reader_u32(&reader));
+        if (envelope_parse(write.envelope, &envelope))
+            break;
+        write.record_kind = envelope.kind;
+        outcome = writer_perform(database, &write);
+    }
+    return outcome;
+}
+
 // Records a repair inside the caller's transaction. After a loss, restores what the mirror has.
 static int note_repair(const struct repair *repair, struct database *database, bool has_lost)
 {
@@ -93,6 +111,8 @@ static int note_repair(const struct repair *repair, struct database *database, b
     if (outcome || !has_lost)
         return outcome;
     outcome = mirror_restore(repair->directory, database, &is_whole);
+    if (!outcome && !is_whole)
+        outcome = restore_identity(database, repair->options->identity);
     if (!outcome)
         outcome =
             database_run(database, "UPDATE state SET lost_at = repaired_at, lost_jobs = iif(?1, NULL, '')",
@@ -105,6 +125,26 @@ static int commit_repair(const struct repair *repair, bool has_lost)
     int outcome = transaction_begin(repair->transaction);
     return transaction_end(repair->transaction,
                            outcome ? outcome : note_repair(repair, repair->database, has_lost), false);
+}
+
+// Records the damage that needs no rebuild: that of the redo log and of files outside the store, and a
+// database that was replaced with an empty one.
+static int commit_other_repairs(const struct repair *repair)
+{
+    const struct transaction *transaction = repair->transaction;
+    int64_t repaired_ms = 0, has_genesis = 0;
+    int outcome = database_number(repair->database, "SELECT repaired_at FROM state", NULL, &repaired_ms);
+    if (!outcome)
+        outcome = database_number(repair->database, "SELECT 1 FROM record WHERE kind = ?1",
+                                  SQL_VALUES(SQL_NUMBER(ENVELOPE_GENESIS)), &has_genesis);
+    if (outcome)
+        return outcome;
+    const bool has_lost = transaction->has_lost_commits || (repair->options->identity.size && !has_genesis);
+    if (has_lost || transaction->log.was_damaged)
+        return commit_repair(repair, has_lost || transaction->log.has_lost_frames);
+    if (repair->options->repaired_ms > repaired_ms)
+        outcome = commit_repair(repair, false);
+    return outcome == STORE_FULL ? 0 : outcome;
 }
 
 // --- rebuilding the database ---
@@ -219,8 +259,7 @@ static int open_files(const struct repair *repair, bool is_rebuilt)
     // A WAL that has lost its end can put old pages over newer ones, all with valid checksums.
     if (transaction->has_lost_commits && !is_rebuilt)
         return STORE_CORRUPT;
-    if (transaction->has_lost_commits || transaction->log.was_damaged)
-        outcome = commit_repair(repair, transaction->has_lost_commits || transaction->log.has_lost_frames);
+    outcome = commit_other_repairs(repair);
     if (!outcome)
         outcome = mirror_open(repair->mirror, repair->database);
     return !outcome && repair->mirror->was_damaged ? commit_repair(repair, false) : outcome;

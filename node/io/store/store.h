@@ -36,6 +36,10 @@ struct store_options {
     uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
     uint32_t redo_log_bytes;   // size of the redo log, or 0 for the default
     void (*on_progress)(void); // called very often while store_open migrates or repairs; may be NULL
+    // Borrowed during store_open; the records of verified_export_identity(), for a loss that the mirror
+    // shares
+    struct bytes identity;
+    int64_t repaired_ms; // Unix time at which other files of the node were repaired, or 0
 };
 
 enum {

@@ -5,9 +5,9 @@
 //       control 0600  control socket, owned by the runner; with --group, 0660 and that group
 //       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
-//                     watch-*
+//                     watch-* *.spare
 //       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
-//       net/    0700  network process only: katydid.db katydid.db-redo keys ballast
+//       net/    0700  network process only: katydid.db katydid.db-redo mirror keys keys.spare ballast
 //
 // When root starts the agent, the network process runs as the user `katydid` if that user exists and can
 // reach DIR. Otherwise it runs as root without capabilities. Wider modes, a wrong owner or a symlink in place

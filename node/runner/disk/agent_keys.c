@@ -56,3 +56,10 @@ int agent_keys_load(int net_directory, struct agent_keys *ret_keys)
     struct checksummed_file file = {.directory = net_directory, .name = "keys", .tag = TAG};
     return checksummed_file_read_secret(&file, ret_keys, sizeof *ret_keys);
 }
+
+bool agent_keys_repair(int net_directory)
+{
+    const struct checksummed_file file = {
+        .directory = net_directory, .name = "keys", .tag = TAG, .user = (uid_t)-1};
+    return checksummed_file_repair(&file);
+}

@@ -30,5 +30,6 @@ struct envelope_signer agent_keys_signer(const struct agent_keys *keys);
 // -EBADMSG if it is corrupt.
 int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct agent_keys *keys) WARN_UNUSED;
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys) WARN_UNUSED;
+bool agent_keys_repair(int net_directory); // see checksummed_file_repair
 
 #endif

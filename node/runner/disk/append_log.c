@@ -16,6 +16,7 @@
 
 enum {
     MAGIC_SIZE = 16,
+    SECTOR_SIZE = 512,
     CHECK_SIZE = 8,
     HEADER_SIZE = 4 + CHECK_SIZE,
 };
@@ -34,8 +35,10 @@ static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])
     memcpy(out, full, CHECK_SIZE);
 }
 
-static int read_all(int fd, struct buffer *out)
+// Reads the whole file. An unreadable sector counts as damaged, and is read as zeroes.
+static int read_all(struct append_log *log, struct buffer *out)
 {
+    const int fd = log->fd;
     struct stat status;
     if (fstat(fd, &status) != 0)
         return -errno;
@@ -45,6 +48,13 @@ static int read_all(int fd, struct buffer *out)
     GROW(out->data, size, out->capacity);
     while (out->size < size) {
         ssize_t got = pread(fd, out->data + out->size, size - out->size, (off_t)out->size);
+        if (got < 0 && errno == EIO) {
+            got = (ssize_t)MIN_OF(size - out->size, (size_t)SECTOR_SIZE);
+            if (pread(fd, out->data + out->size, (size_t)got, (off_t)out->size) != got) {
+                memset(out->data + out->size, 0, (size_t)got);
+                log->damaged_bytes += (size_t)got;
+            }
+        }
         if (got == 0 || (got < 0 && errno != EINTR))
             return got ? -errno : 0;
         out->size += got > 0 ? (size_t)got : 0;
@@ -104,9 +114,9 @@ static int start_file(struct append_log *log)
 static int load(struct append_log *log, append_log_entry *entry, void *context)
 {
     CLEANUP(buffer_deinit) struct buffer file = {0};
-    int r = read_all(log->fd, &file);
+    int r = read_all(log, &file);
     if (r == 0 && file.size >= MAGIC_SIZE && memcmp(file.data, MAGIC, MAGIC_SIZE) != 0)
-        r = -EBADMSG;
+        log->damaged_bytes += MAGIC_SIZE;
     if (r == 0 && file.size < MAGIC_SIZE) {
         log->torn_bytes = file.size;
         r = start_file(log);
@@ -265,4 +275,22 @@ int append_log_replace(struct append_log *log, append_log_write *write, void *co
     }
     append_log_close(&fresh);
     return r;
+}
+
+static void copy_entry(void *fresh, struct bytes payload)
+{
+    append_log_append_buffered(fresh, payload);
+}
+
+static void copy_entries(void *file, struct append_log *fresh)
+{
+    read_entries(&(struct append_log){0}, buffer_view(file), copy_entry, fresh);
+}
+
+bool append_log_repair(struct append_log *log)
+{
+    CLEANUP(buffer_deinit) struct buffer file = {0};
+    if (log->damaged_bytes && append_log_sync(log) == 0 && read_all(log, &file) == 0)
+        (void)!append_log_replace(log, copy_entries, &file);
+    return log->damaged_bytes > 0;
 }

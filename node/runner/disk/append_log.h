@@ -5,7 +5,7 @@
 // of the entries, so that most appends need no new space. An append is one write; append_log_sync makes
 // it durable.
 //
-// Opening reads every entry and truncates a torn write at the end. Corruption in the middle loses only the
+// Opening reads every entry and truncates a torn write at the end. Damage anywhere else loses only the
 // affected entries, because the reader scans for the next valid checksum. Both are counted for the caller to
 // report.
 //
@@ -62,5 +62,7 @@ void append_log_sync_end(struct append_log *log, int error);
 // with append_log_append_buffered. If the replacement fails, the old file remains and stays open.
 typedef void append_log_write(void *context, struct append_log *fresh);
 int append_log_replace(struct append_log *log, append_log_write *write, void *context) WARN_UNUSED;
+// Returns true if opening found damage, and then moves the intact entries to a new file, space permitting.
+bool append_log_repair(struct append_log *log);
 
 #endif

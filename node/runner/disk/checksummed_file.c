@@ -2,7 +2,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -50,7 +52,7 @@ static int check_content(const struct checksummed_file *file, struct bytes conte
     return is_valid ? 0 : -EBADMSG;
 }
 
-int checksummed_file_read(const struct checksummed_file *file, struct buffer *ret_payload)
+static int read_copy(const struct checksummed_file *file, struct buffer *ret_payload)
 {
     uint8_t content[CHECKSUMMED_FILE_TAG_SIZE + CHECKSUMMED_FILE_SIZE_MAX + CHECK_SIZE + 1];
     struct stat status;
@@ -73,15 +75,57 @@ int checksummed_file_read(const struct checksummed_file *file, struct buffer *re
     return r;
 }
 
+static struct checksummed_file spare_of(const struct checksummed_file *file, char ret_name[NAME_MAX])
+{
+    struct checksummed_file spare = *file;
+    snprintf(ret_name, NAME_MAX, "%s.spare", file->name);
+    spare.name = ret_name;
+    return spare;
+}
+
+static bool is_damage(int error)
+{
+    return error == -EBADMSG || error == -EIO;
+}
+
+static void wipe(struct buffer *payload)
+{
+    if (payload->size)
+        sodium_memzero(payload->data, payload->size);
+    buffer_deinit(payload);
+}
+
+int checksummed_file_read(const struct checksummed_file *file, struct buffer *ret_payload)
+{
+    char name[NAME_MAX];
+    const struct checksummed_file spare = spare_of(file, name);
+    const int r = read_copy(file, ret_payload);
+    return is_damage(r) && read_copy(&spare, ret_payload) == 0 ? 0 : r;
+}
+
+bool checksummed_file_repair(const struct checksummed_file *file)
+{
+    char name[NAME_MAX];
+    const struct checksummed_file spare = spare_of(file, name);
+    CLEANUP(wipe) struct buffer payload = {0};
+    CLEANUP(wipe) struct buffer spare_payload = {0};
+    const int error = read_copy(file, &payload), spare_error = read_copy(&spare, &spare_payload);
+    if (is_damage(error) && !spare_error) {
+        (void)!checksummed_file_write(file, buffer_view(&spare_payload));
+        return true;
+    }
+    if (!error && !bytes_equal(buffer_view(&payload), buffer_view(&spare_payload)))
+        (void)!checksummed_file_write(&spare, buffer_view(&payload));
+    return !error && is_damage(spare_error);
+}
+
 int checksummed_file_read_secret(const struct checksummed_file *file, void *ret_secret, size_t size)
 {
-    CLEANUP(buffer_deinit) struct buffer payload = {0};
+    CLEANUP(wipe) struct buffer payload = {0};
     int r = checksummed_file_read(file, &payload);
     if (r == 0 && payload.size != size)
         r = -EBADMSG;
     if (r == 0)
         memcpy(ret_secret, payload.data, size);
-    if (payload.size)
-        sodium_memzero(payload.data, payload.size);
     return r;
 }

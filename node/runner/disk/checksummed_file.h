@@ -30,5 +30,8 @@ int checksummed_file_read(const struct checksummed_file *file, struct buffer *re
 // Reads a payload of exactly `size` bytes, and wipes the temporary copy.
 int checksummed_file_read_secret(const struct checksummed_file *file, void *ret_secret,
                                  size_t size) WARN_UNUSED;
+// Keeps the copy NAME.spare, which reads use if the file is damaged, and restores either from the other,
+// space permitting. A deleted file stays deleted. Returns true if one of the two was damaged.
+bool checksummed_file_repair(const struct checksummed_file *file);
 
 #endif

@@ -22,3 +22,9 @@ int runner_key_load(int runner_directory, struct dh_secret *ret_secret)
     const struct checksummed_file file = file_in(runner_directory);
     return checksummed_file_read_secret(&file, ret_secret, sizeof *ret_secret);
 }
+
+bool runner_key_repair(int runner_directory)
+{
+    const struct checksummed_file file = file_in(runner_directory);
+    return checksummed_file_repair(&file);
+}

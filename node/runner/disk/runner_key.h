@@ -13,5 +13,6 @@
 // if the file is missing, -EBADMSG if it is corrupt. Wipe the secret with sodium_memzero after use.
 int runner_key_save(int runner_directory, const struct dh_secret *secret) WARN_UNUSED;
 int runner_key_load(int runner_directory, struct dh_secret *ret_secret) WARN_UNUSED;
+bool runner_key_repair(int runner_directory); // see checksummed_file_repair
 
 #endif

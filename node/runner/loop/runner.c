@@ -1,4 +1,5 @@
 #include "node/runner/loop/runner.h"
+#include "node/runner/disk/runner_key.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -76,6 +77,19 @@ static int open_directory(struct runner *runner)
     return 0;
 }
 
+// Repairs the files in runner/, and prepares the file for CHILD_RECOVERY_FD.
+static int repair_state(struct runner *runner)
+{
+    CLEANUP(buffer_deinit) struct buffer content = {0};
+    bool was_damaged = verified_repair(&runner->verified);
+    was_damaged |= append_log_repair(&runner->journal.log);
+    was_damaged |= runner_key_repair(runner->dir.runner);
+    buffer_add_u64(&content, was_damaged ? (uint64_t)clock_wall_ms() : 0);
+    verified_export_identity(&runner->verified, &content);
+    runner->recovery = file_open_memfd(buffer_view(&content), false);
+    return runner->recovery < 0 ? fail("memfd_create", strerror(errno)) : 0;
+}
+
 static int open_state(struct runner *runner)
 {
     struct reason reason;
@@ -92,8 +106,9 @@ static int open_state(struct runner *runner)
     r = watchers_open(&runner->watchers, runner->dir.runner);
     if (r != 0)
         return fail("runner/" WATCH_STATE_PREFIX "*", strerror(-r));
+    const int status = repair_state(runner);
     runner_end_leftovers(runner);
-    return 0;
+    return status;
 }
 
 // Lets users in the Unix group given by --group use the control socket. Also gives them a copy of the file
@@ -183,7 +198,7 @@ static int open_all(struct runner *runner)
 static void init(struct runner *runner, const struct runner_options *options)
 {
     runner->options = options;
-    runner->control = runner->signals = -1;
+    runner->control = runner->recovery = runner->signals = -1;
     runner->sync_at_ms = runner->report_at_ms = UINT64_MAX;
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
     runner->verified =
@@ -214,6 +229,7 @@ static void init(struct runner *runner, const struct runner_options *options)
 
 static void close_all(struct runner *runner)
 {
+    file_close_fd(&runner->recovery);
     stop_watchdog_step("closing its sockets and stopping its threads");
     link_deinit(&runner->child.link);
     hot_upgrade_close(&runner->upgrade);
@@ -647,7 +663,7 @@ static void force_stop(struct runner *runner)
 
 static void run(struct runner *runner)
 {
-    child_init(&runner->child, &runner->dir, runner->control);
+    child_init(&runner->child, &runner->dir, runner->control, runner->recovery);
     update_addresses(runner);
     runner_reap(runner); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))

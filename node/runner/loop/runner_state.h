@@ -57,6 +57,7 @@ struct runner {
     const struct runner_options *options; // borrowed
     struct agent_dir dir;
     int control, signals;
+    int recovery; // owned; see CHILD_RECOVERY_FD
     uint8_t boot[16];
 
     struct verified_records verified;

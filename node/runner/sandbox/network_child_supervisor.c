@@ -40,10 +40,14 @@ static void set_state(struct child *child, enum child_state state)
     child->state = state;
 }
 
-void child_init(struct child *child, const struct agent_dir *dir, int control)
+void child_init(struct child *child, const struct agent_dir *dir, int control, int recovery)
 {
-    *child = (struct child){
-        .dir = dir, .control = control, .link.fd = -1, .exit_status = -1, .retry_ms = CHILD_RETRY_MS_MIN};
+    *child = (struct child){.dir = dir,
+                            .control = control,
+                            .recovery = recovery,
+                            .link.fd = -1,
+                            .exit_status = -1,
+                            .retry_ms = CHILD_RETRY_MS_MIN};
 }
 
 bool child_is_connected(const struct child *child)
@@ -162,19 +166,20 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
 }
 
-static bool place_descriptors(const int fds[3])
+enum { PLACED_COUNT = CHILD_RECOVERY_FD - CHILD_RUNNER_FD + 1 };
+
+static bool place_descriptors(const int fds[PLACED_COUNT])
 {
-    int high[3];
-    for (int i = 0; i < 3; i++) { // first move the descriptors above the target range, to avoid collisions
-        high[i] = fcntl(fds[i], F_DUPFD, CHILD_NET_FD + 1);
+    int high[PLACED_COUNT];
+    for (int i = 0; i < PLACED_COUNT; i++) { // first move them above the target range, to avoid collisions
+        high[i] = fcntl(fds[i], F_DUPFD, CHILD_RECOVERY_FD + 1);
         if (high[i] < 0)
             return false;
     }
-    static const int places[3] = {CHILD_RUNNER_FD, CHILD_CONTROL_FD, CHILD_NET_FD};
-    for (int i = 0; i < 3; i++)
-        if (dup2(high[i], places[i]) < 0)
+    for (int i = 0; i < PLACED_COUNT; i++)
+        if (dup2(high[i], CHILD_RUNNER_FD + i) < 0)
             return false;
-    file_close_range(CHILD_NET_FD + 1, INT_MAX);
+    file_close_range(CHILD_RECOVERY_FD + 1, INT_MAX);
     return fchdir(CHILD_NET_FD) == 0;
 }
 
@@ -270,7 +275,7 @@ static char **choose_environment(struct launch *launch)
 // Executes the network process in the forked child and never returns. Must not allocate memory.
 static void become_network_process(const struct child *child, struct launch *launch, int socket, pid_t runner)
 {
-    const int fds[3] = {socket, child->control, child->dir->net};
+    const int fds[PLACED_COUNT] = {socket, child->control, child->dir->net, child->recovery};
     sigset_t none;
     signal(SIGPIPE, SIG_DFL);
     sigemptyset(&none);

@@ -40,3 +40,9 @@ int pin_load(int runner_directory, struct pin *ret_pin)
     }
     return r;
 }
+
+bool pin_repair(int runner_directory)
+{
+    const struct checksummed_file file = pin_file(runner_directory);
+    return checksummed_file_repair(&file);
+}

@@ -18,5 +18,6 @@ struct pin {
 // return 0 or -errno; pin_load returns -ENOENT if the file is missing and -EBADMSG if it is corrupt.
 int pin_save(int runner_directory, const struct pin *pin) WARN_UNUSED;
 int pin_load(int runner_directory, struct pin *ret_pin) WARN_UNUSED;
+bool pin_repair(int runner_directory); // see checksummed_file_repair
 
 #endif

@@ -5,6 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/os/file.h"
+
+#define AUTHORITY_SPARE "authority.spare"
+
 // --- creating ---
 
 static int write_file(int directory, const char *name, const struct bytes *entries, size_t count)
@@ -26,6 +30,7 @@ int verified_create(int runner_directory, const struct verified_initial *initial
     // Remove any files left by an earlier `init` or `join` that failed partway.
     for (size_t i = 0; i < COUNT_OF(names); i++)
         unlinkat(runner_directory, names[i], 0);
+    unlinkat(runner_directory, AUTHORITY_SPARE, 0);
     chain[0] = initial->genesis;
     for (size_t i = 0; i < initial->authority_count; i++)
         chain[i + 1] = initial->authority[i];
@@ -92,10 +97,28 @@ static bool is_open(int r, const char *name, struct reason *ret_reason)
     return r == 0;
 }
 
+static void write_authority(void *context, struct append_log *fresh)
+{
+    const struct authority_log *authority = context;
+    append_log_append_buffered(fresh, buffer_view(&authority->genesis_envelope));
+    for (size_t i = 0; i < authority->entry_count; i++)
+        append_log_append_buffered(fresh, buffer_view(&authority->entries[i]->envelope));
+}
+
+// Loads the spare copy of the authority log, and then the log, which may have newer entries.
+static int open_authority(struct verified_records *verified, int directory)
+{
+    CLEANUP(append_log_close) struct append_log spare = {.fd = -1};
+    if (file_exists(directory, AUTHORITY_SPARE) &&
+        append_log_open(&spare, directory, AUTHORITY_SPARE, load_authority, verified) == 0 &&
+        !spare.damaged_bytes)
+        verified->spare_bytes = spare.size_bytes;
+    return append_log_open(&verified->authority_file, directory, "authority", load_authority, verified);
+}
+
 static bool open_logs(struct verified_records *verified, int directory, struct reason *ret_reason)
 {
-    int r = append_log_open(&verified->authority_file, directory, "authority", load_authority, verified);
-    if (!is_open(r, "authority", ret_reason))
+    if (!is_open(open_authority(verified, directory), "authority", ret_reason))
         return false;
     if (!verified->authority.genesis_envelope.size) {
         *ret_reason = reason_make(REASON_AUTHORITY_OTHER_FLEET);
@@ -117,12 +140,48 @@ bool verified_open(struct verified_records *verified, int runner_directory, stru
     if (r == -ENOENT)
         *ret_reason = reason_make(REASON_NODE_NOT_SET_UP);
     else if (r != 0)
-        *ret_reason = reason_make(REASON_STATE_FILE_ERROR, "pin", r == -EBADMSG ? "damaged" : strerror(-r));
+        *ret_reason =
+            reason_make(REASON_IDENTITY_UNREADABLE, "runner/pin", r == -EBADMSG ? "damaged" : strerror(-r));
     verified->self = node_id_of(&verified->pin.node_key);
     if (r == 0 && open_logs(verified, runner_directory, ret_reason))
         return true;
     verified_close(verified);
     return false;
+}
+
+bool verified_repair(struct verified_records *verified)
+{
+    struct append_log *log = &verified->authority_file;
+    CLEANUP(append_log_close)
+    struct append_log spare = {.directory = log->directory, .name = AUTHORITY_SPARE, .fd = -1};
+    bool was_damaged = log->damaged_bytes || log->size_bytes < verified->spare_bytes;
+    if (was_damaged)
+        (void)!append_log_replace(log, write_authority, &verified->authority);
+    if (log->size_bytes != verified->spare_bytes)
+        (void)!append_log_replace(&spare, write_authority, &verified->authority);
+    was_damaged |= append_log_repair(&verified->node_file);
+    was_damaged |= append_log_repair(&verified->rollback.log);
+    return pin_repair(log->directory) || was_damaged;
+}
+
+static void export_record(const struct hash *id, struct bytes envelope, struct buffer *out)
+{
+    buffer_add(out, id->b, sizeof id->b);
+    buffer_add_u32(out, (uint32_t)envelope.size);
+    buffer_add(out, envelope.data, envelope.size);
+}
+
+void verified_export_identity(const struct verified_records *verified, struct buffer *out)
+{
+    const struct authority_log *authority = &verified->authority;
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    export_record(&authority->fleet.hash, buffer_view(&authority->genesis_envelope), out);
+    for (size_t i = 0; i < authority->entry_count; i++)
+        export_record(&authority->entries[i]->id.hash, buffer_view(&authority->entries[i]->envelope), out);
+    directory_prove(&verified->directory, &verified->self, &proof);
+    for (struct record_id id; record_queue_pop(&proof, &id);)
+        export_record(&id.hash, directory_record_bytes(directory_find_record(&verified->directory, &id)),
+                      out);
 }
 
 void verified_close(struct verified_records *verified)

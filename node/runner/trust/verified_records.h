@@ -28,6 +28,7 @@ struct verified_records {
     struct node_id self;
     struct authority_log authority;
     struct append_log authority_file;
+    uint64_t spare_bytes; // size of its spare copy when it was opened, or 0 if that was missing or damaged
     struct directory directory;
     struct append_log node_file;
     struct rollback_guard rollback;
@@ -85,5 +86,11 @@ const struct directory_node *verified_node(const struct verified_records *verifi
 // Returns this node's directory entry, or NULL if no verified record describes this node yet. In that case no
 // job may run here.
 const struct directory_node *verified_self(const struct verified_records *verified);
+
+// Rewrites the files in which verified_open found damage, and updates the spare copies of the pin and the
+// authority log. The network process sends the other records again. Returns true if there was damage.
+bool verified_repair(struct verified_records *verified);
+// Appends the records that make this node a member of its fleet, each as {id, size u32, envelope}.
+void verified_export_identity(const struct verified_records *verified, struct buffer *out);
 
 #endif

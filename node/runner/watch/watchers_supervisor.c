@@ -93,9 +93,9 @@ static int load_item(struct watchers *watchers, const char *name)
 {
     struct watch_state *state = &add_item(watchers)->state;
     int r = watch_state_open(state, watchers->directory, name);
-    if (r != 0 && r != -EBADMSG)
+    if (r != 0)
         return r;
-    if (r != 0 || state->log.damaged_bytes)
+    if (append_log_repair(&state->log))
         process_log(EFFECT_WARNING, "runner/%s is damaged: a file trigger may miss or repeat some changes",
                     name);
     if (!state->path)

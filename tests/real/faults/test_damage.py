@@ -2,12 +2,14 @@
 import glob
 import os
 import pathlib
+import shutil
 import sqlite3
 import subprocess
 import tarfile
 
 import fleet
 import fleet_case
+import http_client
 import store_files
 
 
@@ -26,6 +28,11 @@ def damage(path, text):
 def remove_database(node):
     for path in glob.glob(f"{file_of(node)}*"):
         os.remove(path)
+
+
+def erase_first_sector(path):
+    with open(path, "r+b") as file:
+        file.write(b"\xff" * min(512, os.path.getsize(path)))
 
 
 def findings(node):
@@ -83,6 +90,72 @@ class Damage(fleet_case.FleetCase):
         self.assertEqual([len(self.marks(job)) for job in ("once", "exec")], [1, 1])
         node.stop()
         self.assertEqual(store_files.execute(node, "SELECT DISTINCT job FROM item WHERE status = 1"), [], "no start was denied")
+
+    def test_node_that_has_lost_both_copies_stays_a_member(self):
+        nodes = self.fleet.form(2)
+        for node in nodes:
+            node.start()
+        self.add_marking(nodes[0], "once", "--every", "3000d")
+        for node, harm in zip(nodes, (erase_first_sector, os.remove)):
+            fleet.wait_each(nodes, lambda each: each.ask("jobs", status=None), 120, "the job is known")
+            node.stop()
+            for name in ("katydid.db", "katydid.db-redo", "mirror"):
+                harm(file_of(node, name))
+            node.start()
+            self.assertTrue(node.status()["storage_lost"])
+            fleet.wait_until(lambda: node.ask("jobs", status=None) and not findings(node), 120, "the peer has refilled it")
+            node.run("run", "once", "--on", node.name, "--wait")
+
+    def test_keys_and_files_of_the_runner_are_repaired(self):
+        node = self.fleet.first_node()
+        node.run("secret", "set", "TOKEN", stdin="a secret value")
+        self.add_marking(node, "once", "--every", "3000d", "--secret", "TOKEN")
+        node.run("run", "once", "--wait")
+        for pattern in ("net/keys", "runner/pin", "runner/key", "runner/authority", "*/*.spare", "runner/authority",
+                        "runner/node", "runner/floors", "runner/journal", "nothing"):
+            repaired, paths = node.status()["storage_repaired"], list(pathlib.Path(node.directory).glob(pattern))
+            node.stop()
+            for path in paths:
+                erase_first_sector(path)
+            node.start()
+            self.assertEqual(node.status()["storage_repaired"] == repaired, pattern == "nothing", pattern)
+            node.run("run", "once", "--wait")
+        self.assertIsNone(node.status()["storage_lost"])
+        node.stop()
+        metrics = http_client.by_agent(node).fetch("/metrics").body.decode()
+        self.assertRegex(metrics, r"katydid_storage_repaired_timestamp_seconds\S* [1-9]")
+        node.stop()
+        self.assertTrue(store_files.execute(node, "SELECT 1 FROM event_log WHERE reason LIKE '%log_storage_repaired%'"))
+
+    def test_advice_for_damage_without_a_spare_copy(self):
+        peer = self.fleet.first_node()
+        node = self.fleet.join("two", peer, start=False)
+        erase_first_sector(f"{node.directory}/runner/authority")
+        self.assertIn("copy that file from another node", node.run("agent", status=fleet.FAILED).stderr)
+        shutil.copy(f"{peer.directory}/runner/authority", f"{node.directory}/runner")
+        for name in ("net/keys", "runner/pin"):
+            erase_first_sector(f"{node.directory}/{name}")
+            self.assertIn("join --new-identity -", node.run("agent", status=fleet.FAILED).stderr)
+            node.run("join", "--new-identity", "-", "--name", os.path.basename(name), stdin=peer.run("invite").stdout)
+        node.start()
+
+    def test_worker_learns_from_a_peer_that_its_task_ran(self):
+        peer = self.fleet.first_node()
+        node = self.fleet.join("two", peer, "--worker")
+        self.add_marking(peer, "each", "--event", "go", "--spread", "all", "--workers")
+        fleet.wait_until(lambda: node.ask("jobs"), 120, "the worker knows the job")
+        peer.run("run", "each", "--wait")
+        peer.run("emit", "go")
+        fleet.wait_until(lambda: len(self.marks("each")) == 4 and len(peer.ended("each", "ok")) == 2, 120, "all tasks ran")
+        node.stop()
+        remove_database(node)
+        node.start()
+        peer.run("emit", "go")
+        fleet.wait_until(lambda: len(peer.ended("each", "ok")) == 3, 120, "the next event runs")
+        self.add_marking(peer, "tick", "--every", "2s", "--node", node.name)
+        self.await_ticks()
+        fleet.wait_until(lambda: not findings(node) and not findings(peer), 60, "nothing stays open")
+        self.assertEqual([len(self.marks("each")), len(peer.ended("each", "ok"))], [6, 3])
 
     def test_single_node_reports_its_loss_for_a_day_and_repeats_nothing(self):
         node = self.fleet.first_node()

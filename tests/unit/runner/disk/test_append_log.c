@@ -177,18 +177,19 @@ static void a_flipped_bit_costs_only_the_entry_it_is_in(void **state)
     buffer_deinit(&file);
 }
 
-static void another_kind_of_file_is_refused_and_left_alone(void **state)
+static void damaged_header_is_reported_until_it_is_repaired(void **state)
 {
+    const int directory = ((struct world *)*state)->directory;
     struct append_log log;
-    struct buffer seen = {0};
-    put_file(*state, bytes_of_text("SQLite format 3, or anything else"));
-    assert_int_equal(append_log_open(&log, ((struct world *)*state)->directory, "log", collect, &seen),
-                     -EBADMSG);
-    int fd = openat(((struct world *)*state)->directory, "log", O_RDONLY | O_CLOEXEC);
-    char content[8];
-    assert_int_equal(read(fd, content, 6), 6);
-    assert_memory_equal(content, "SQLite", 6);
-    close(fd);
+    put_file(*state, bytes_of_text("not the header of a log"));
+    for (uint64_t round = 0, size_bytes = 0; round < 2; round++) {
+        assert_int_equal(append_log_open(&log, directory, "log", NULL, NULL), 0);
+        assert_true(!round || log.size_bytes == size_bytes);
+        assert_int_equal(append_log_append(&log, bytes_of_text("kept")), 0);
+        size_bytes = log.size_bytes;
+        assert_int_equal(append_log_repair(&log), round == 0);
+        append_log_close(&log);
+    }
 }
 
 static void write_kept(void *context, struct append_log *fresh)
@@ -308,7 +309,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(appended_entries_are_read_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_tail_torn_at_any_byte_costs_only_the_torn_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flipped_bit_costs_only_the_entry_it_is_in, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(another_kind_of_file_is_refused_and_left_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(damaged_header_is_reported_until_it_is_repaired, set_up, tear_down),
         cmocka_unit_test_setup_teardown(replace_keeps_new_entries_and_allows_appends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_replacement_changes_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(appends_use_preallocated_space, set_up, tear_down),
