@@ -46,6 +46,7 @@ static void send_query(struct ingest *ingest, const struct job *job, const struc
 {
     const struct control_request request = {.kind = CONTROL_RUNS, .job = job->name, .run = ""};
     struct answer *answer = answer_new(ingest->answers, FIRST_CLIENT + slot, &request);
+    answer->is_about_own_tasks = job->spec.is_per_node && jobs_runs_on(ingest->jobs, job, &ingest->self->id);
     struct effect_query query = {
         .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = item->cause, .limit = 1};
     if (open_is_range(item))

@@ -96,7 +96,8 @@ static void query_peers(struct ingest *ingest, struct answer *answer, const stru
 {
     if (answer->local)
         return;
-    if (!peer_query_may_ask(ingest, message->job[0] ? message->job : answer->job)) {
+    if (!answer->is_about_own_tasks &&
+        !peer_query_may_ask(ingest, message->job[0] ? message->job : answer->job)) {
         answer->is_own_only = true;
         return;
     }

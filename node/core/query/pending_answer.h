@@ -190,6 +190,7 @@ struct answer {
     int64_t next_ms;           // position of the next page, or 0 if this is the last
     bool is_truncated;         // true if more runs had the same millisecond timestamp than fit on one page
     bool is_own_only;          // this node is a worker and did not query other nodes
+    bool is_about_own_tasks;   // a worker may ask its peers for those
     struct answer_line *lines; // owned; event-log entries for `why`
     size_t line_count, line_capacity;
     uint64_t ticket;          // In state STORING: the sequence number of the last disk write to wait for.
