@@ -587,7 +587,7 @@ static int run_main(const char *directory)
 static void state_directory_must_be_valid_and_not_in_use(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_SIZE + 32];
+    char path[SUPPORT_DIR_SIZE + 48];
     assert_int_equal(run_main(runner->directory), 1);
     snprintf(path, sizeof path, "%s/none", runner->top);
     assert_int_equal(run_main(path), RUNNER_NO_AGENT);
@@ -597,6 +597,8 @@ static void state_directory_must_be_valid_and_not_in_use(void **state)
     assert_int_equal(run_main(runner->directory), 1);
     assert_int_equal(chmod(path, 0700), 0);
     snprintf(path, sizeof path, "%s/runner/pin", runner->directory);
+    assert_int_equal(truncate(path, 20), 0);
+    snprintf(path, sizeof path, "%s/runner/pin.spare", runner->directory);
     assert_int_equal(truncate(path, 20), 0);
     assert_int_equal(run_main(runner->directory), 1);
 }

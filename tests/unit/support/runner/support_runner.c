@@ -46,8 +46,10 @@ static struct sockaddr_un address_of(const char *path)
 
 bool support_runner_relay(int argc, char **argv)
 {
-    if (argc < 3 || strcmp(argv[1], CHILD_ARGUMENT) != 0)
+    if (argc < 2 || strcmp(argv[1], CHILD_ARGUMENT) != 0)
         return false;
+    if (argc < 3) // a runner that was expected to fail has started; this process must not run the tests again
+        _exit(CHILD_STATUS_REFUSED);
     char control[CMSG_SPACE(sizeof(int))] = {0}, byte = 'x';
     struct iovec vector = {&byte, 1};
     struct msghdr message = {
