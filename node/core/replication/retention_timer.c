@@ -8,7 +8,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/transient_job.h"
 
 static void forget(struct ledger *ledger, const char *name)
@@ -36,8 +36,8 @@ static int64_t oldest_retry_ms(const struct ledger *ledger, const struct job *jo
     for (size_t i = 0; definition && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
-        struct retry retry;
-        if (filed_ms && retry_find(definition, due, &retry) && retry.start_ms > expired_ms)
+        const struct run_task task = run_task_of_attempts(definition, due);
+        if (filed_ms && task.is_retrying && task.next.start_ms > expired_ms)
             oldest_ms = MIN_OF(oldest_ms, filed_ms);
     }
     return oldest_ms == INT64_MAX ? 0 : oldest_ms;
