@@ -16,6 +16,7 @@ class Quarantine(fleet_case.FleetCase):
         path.chmod(0o644)
         if text.endswith("fault"):  # the crash point traps on purpose
             self.fleet.fault_signals = ()
+            self.fleet.environment["ASAN_OPTIONS"] += ":handle_sigill=0:handle_sigtrap=0"
 
     def restart_with(self, node, point):
         node.stop()
