@@ -82,7 +82,7 @@ static int fake_network_process(int argc, char **argv)
 
 static void start(struct world *world, const char *const *arguments, uint64_t now_ms)
 {
-    child_init(&world->child, &world->dir, world->control);
+    child_init(&world->child, &world->dir, world->control, world->control);
     world->child.arguments = arguments;
     world->child.argument_count = 1;
     assert_true(child_tick(&world->child, now_ms));
