@@ -201,11 +201,10 @@ class Jobs(Case):
         time.sleep(2)  # a first attempt would now be late
         self.assertNotIn("previous run", self.read(one))
         self.assertNotRegex(self.read(one), r"each is \S+ late")
-        one.add("only", "--event", "never", "--spread", "all", "--not-node", "two", "--retry", "1", "--retry-delay", "1h",
-                "--", "false")
-        one.run("run", "only")
-        self.wait_for(one, r"^only is being retried")
-        self.assertIn("node one: retrying", one.run("logs", "only", status=None).stderr)
+        one.add("both", "--event", "never", "--spread", "all", "--retry", "1", "--retry-delay", "1h", "--", "false")
+        one.run("run", "both")
+        fleet.wait_until(lambda: one.run("logs", "both", status=None).stderr.count(": retrying") == 2, 30,
+                         "`logs` lists both tasks")
 
     def test_each_wait_is_named(self):
         one, gate = self.fleet.node("one"), self.fleet.path("gate")
