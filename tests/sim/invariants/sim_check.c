@@ -162,7 +162,7 @@ static bool was_overdue(const struct sim_node *node, const struct job *job, cons
            node->sim->now_ms - hold->taking_ms >= (lacked_links ? OVERDUE_NO_LINKS_MS : OVERDUE_MS);
 }
 
-// Returns why the takeover that `node` has completed need not bind `peer`.  A missing answer is excused if
+// Returns why the takeover that `node` has completed need not bind `peer`. A missing answer is excused if
 // the node has given up on the peer.
 static enum sim_exemption excuse_promise(const struct sim_node *node, const struct sim_node *peer,
                                          const struct job *job, const struct sim_ownership *hold)
