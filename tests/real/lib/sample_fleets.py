@@ -51,8 +51,8 @@ class Home:
 
     def make_healthy(self):
         self.add_nodes()
-        weekday = time.strftime("%a", time.gmtime(time.time() + 3 * 86400)).lower()  # never due during a test
-        self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", weekday, self.fleet.path("offline")))
+        self.weekday = time.strftime("%a", time.gmtime(time.time() + 3 * 86400))  # never due during a test
+        self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", self.weekday.lower(), self.fleet.path("offline")))
         for job in ("report", "upload"):
             self.nas.run("run", job, "--wait")
         self.nas.run("run", "backup")

@@ -126,7 +126,7 @@ class OneFleet(Page):
         self.assertTrue(tab.page("url").endswith("#/jobs?search=cert"))
         self.tab_to("certificates")
         tab.call("key", "Enter")
-        tab.wait("dl", r"Next ((Mon|Thu) \d+ \w+ (\d+ )?)?04:00:00.*(Mon|Thu)")
+        tab.wait("dl", rf"Next {self.home.weekday} \d+ \w+ (\d+ )?04:00:00.*{self.home.weekday}")
         tab.wait(".read-only", "katydid web")
         self.assertEqual(tab.call("texts", "main button"), [])
         def successor_is_shown():
