@@ -7,14 +7,18 @@
 #include "node/io/store/database.h"
 
 enum { // from SQLite's file format
+    LAYOUT_AT = 16,
     RESERVED_BYTES_AT = 20,
+    SCHEMA_FORMAT_AT = 44,
+    ENCODING_AT = 56,
+    FILE_HEADER_SIZE = 100,
     PAGE_SIZE_MIN = 512,
     WAL_HEADER_SIZE = 32,
     WAL_FRAME_HEADER_SIZE = 24,
     WAL_FRAME_SIZE = WAL_FRAME_HEADER_SIZE + DATABASE_PAGE_SIZE,
 };
 
-enum file_kind { KIND_UNVERIFIED, KIND_DATABASE, KIND_WAL };
+enum file_kind { KIND_UNVERIFIED, KIND_OLD_DATABASE, KIND_DATABASE, KIND_WAL };
 
 struct checked_file {
     sqlite3_file base;
@@ -60,6 +64,17 @@ static int read_wal(sqlite3_file *file, uint8_t *out, int size, sqlite3_int64 of
     return sum == *expected ? SQLITE_OK : SQLITE_CORRUPT;
 }
 
+// Restores the header fields that are the same in every database without checksums. After a flipped bit in
+// one of them, SQLite would refuse the whole file.
+static void restore_constants(uint8_t header[FILE_HEADER_SIZE])
+{
+    static const uint8_t LAYOUT[] = {DATABASE_PAGE_SIZE >> 8, 0, 2, 2, 0, 64, 32, 32};
+    static const uint8_t SCHEMA_FORMAT[] = {0, 0, 0, 4}, ENCODING[] = {0, 0, 0, 1};
+    memcpy(header + LAYOUT_AT, LAYOUT, sizeof LAYOUT);
+    memcpy(header + SCHEMA_FORMAT_AT, SCHEMA_FORMAT, sizeof SCHEMA_FORMAT);
+    memcpy(header + ENCODING_AT, ENCODING, sizeof ENCODING);
+}
+
 static int on_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
 {
     if (checked(file)->kind == KIND_WAL)
@@ -67,8 +82,10 @@ static int on_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset
     const int result = FORWARD(file, xRead, out, size, offset);
     if (result != SQLITE_OK && result != SQLITE_IOERR_SHORT_READ)
         return SQLITE_CORRUPT;
+    if (checked(file)->kind == KIND_OLD_DATABASE && offset == 0 && size >= FILE_HEADER_SIZE)
+        restore_constants(out);
     // SQLite reads beyond the end of the file when it adds a table. repair.c notices a truncated file.
-    if (result == SQLITE_IOERR_SHORT_READ || checked(file)->kind == KIND_UNVERIFIED || size < PAGE_SIZE_MIN)
+    if (result == SQLITE_IOERR_SHORT_READ || checked(file)->kind != KIND_DATABASE || size < PAGE_SIZE_MIN)
         return result;
     return block_checksum_is_valid(out, (size_t)size, (uint64_t)(offset / size)) ? SQLITE_OK : SQLITE_CORRUPT;
 }
@@ -184,8 +201,8 @@ static int on_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int f
     file->pMethods = &METHODS;
     if (flags & SQLITE_OPEN_WAL)
         opened->kind = KIND_WAL;
-    else if ((flags & SQLITE_OPEN_MAIN_DB) && !predates_checksums(file))
-        opened->kind = KIND_DATABASE;
+    else if (flags & SQLITE_OPEN_MAIN_DB)
+        opened->kind = predates_checksums(file) ? KIND_OLD_DATABASE : KIND_DATABASE;
     return SQLITE_OK;
 }
 

@@ -85,6 +85,8 @@ static const char *const STEPS[] = {
      "ALTER TABLE state ADD repaired_at INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE state ADD lost_at INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE state ADD lost_jobs TEXT;"),
+    // For each job with waiting work, the time from which that work depends on its history (prune_storage.h).
+    "CREATE TABLE hold (job TEXT PRIMARY KEY, since INTEGER NOT NULL) WITHOUT ROWID;",
 };
 
 size_t schema_version(void)
@@ -107,10 +109,23 @@ static int step_to(struct database *database, int64_t version)
     return database_end(database, outcome ? outcome : database_execute(database, pragma));
 }
 
+static int read_version(struct database *database, int64_t *ret_version)
+{
+    // Without checksums the header may be damaged, but the tables show whether the file is still that
+    // of 1.0.0
+    static const char first[] = "SELECT ?1 WHERE (SELECT group_concat(name) FROM pragma_table_info('state')) "
+                                "= 'salt,dropped,dropped_at'";
+    const int outcome = database_number(database, "PRAGMA user_version", NULL, ret_version);
+    const bool is_one_bit_off = __builtin_popcount((uint32_t)*ret_version ^ FIRST_VERSION) == 1;
+    if (outcome || !is_one_bit_off || database_has_checksums(database))
+        return outcome;
+    return database_number(database, first, SQL_VALUES(SQL_NUMBER(FIRST_VERSION)), ret_version);
+}
+
 int schema_migrate(struct database *database, int64_t target)
 {
     int64_t version = 0;
-    int outcome = database_number(database, "PRAGMA user_version", NULL, &version);
+    int outcome = read_version(database, &version);
     if (!schema_can_migrate(target) || (version && !schema_can_migrate(version)))
         return STORE_OTHER_VERSION;
     for (int64_t next = version ? version + 1 : FIRST_VERSION; !outcome && next <= target; next++)

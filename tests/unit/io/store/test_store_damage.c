@@ -332,6 +332,21 @@ static void damage_to_the_file_header_costs_no_job(void **state)
     }
 }
 
+static void damage_to_an_old_file_header_stops_no_start(void **state)
+{
+    (void)state;
+    unlinkat(directory, NAMES[WAL], 0); // it would replace the header
+    save_image();
+    const struct contents whole = recover();
+    for (size_t at = 15; at < 100; at++) {
+        restore_image();
+        flip(DATABASE, at, 3);
+        const struct contents found = recover();
+        if (found.records != whole.records && !found.has_lost)
+            fail_msg("damage at byte %zu lost a record silently", at);
+    }
+}
+
 static void a_bad_redo_sector_costs_at_most_its_frame(void **state)
 {
     (void)state;
@@ -436,6 +451,7 @@ int main(void)
         TEST(migration_applies_the_old_redo_log_after_a_hole),
         TEST(random_damage_costs_no_job_and_no_loss_is_silent),
         TEST(damage_to_the_file_header_costs_no_job),
+        TEST(damage_to_an_old_file_header_stops_no_start),
         TEST(a_bad_redo_sector_costs_at_most_its_frame),
         TEST(a_read_error_is_repaired_like_damage),
         TEST(a_checkpoint_does_not_adopt_a_damaged_wal_page),
