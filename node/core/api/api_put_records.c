@@ -52,15 +52,15 @@ static bool only_revokes(const struct control_request *request)
 
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
 // that would start runs are refused, because those runs could not be recorded.
-static const char *refuse_record(const struct api *api, struct bytes record, bool needs_clock)
+static const char *refuse_record(const struct api *api, struct bytes record, bool is_urgent)
 {
     if (answer_is_leaving(api->answers))
         return "this node is leaving the fleet and accepts no changes; use another node";
-    if (needs_clock && !clock_is_trusted(api->self))
+    if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";
     struct envelope envelope;
-    if (api->self->storage == EVENT_STORAGE_FAILED)
+    if (!is_urgent && api->self->storage == EVENT_STORAGE_FAILED)
         return "this node's disk has failed; use another node and replace the disk";
     if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
         (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_SECRET ||
@@ -82,12 +82,12 @@ static struct reason validate(struct bytes record)
     return validator_check(&definition);
 }
 
-static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool needs_clock)
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
     const struct reason_text fault = reason_text(validate(record).packed);
     struct ingest_result result = {.text =
-                                       fault.text[0] ? fault.text : refuse_record(api, record, needs_clock)};
+                                       fault.text[0] ? fault.text : refuse_record(api, record, is_urgent)};
     int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
     if (outcome == 0) {
         fleet_spread(api->fleet, &result.id, record, NULL);
@@ -146,15 +146,19 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_STORING;
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
-    const bool needs_clock = !only_revokes(request);
+    const bool is_urgent = only_revokes(request);
     for (size_t i = 0; i < request->record_count; i++)
-        ingest_one(api, answer, request->records[i], needs_clock);
+        ingest_one(api, answer, request->records[i], is_urgent);
     ingest_apply_changes(api->ingest);
     for (size_t i = 0; i < answer->put_count; i++)
         if (answer->puts[i].outcome == CONTROL_PUT_ADDED)
             push_request(api, &answer->puts[i].record);
     if (answer->follow || answer->ticket <= api->self->settled_ticket)
         api_put_done(api, answer);
+    else if (api->self->storage == EVENT_STORAGE_FAILED)
+        answer_close(api->answers, answer, 5,
+                     "this node has applied the revocation and is sending it to the others, but cannot save "
+                     "it because its disk has failed; check on another node");
 }
 
 void api_put_done(struct api *api, struct answer *answer)

@@ -153,6 +153,19 @@ static void bad_clock_or_failed_disk_refuses_changes(void **state)
     support_record_deinit(&record);
 }
 
+static void failed_disk_lets_a_revocation_through(void **state)
+{
+    (void)state;
+    struct support_record record = {0};
+    support_trust_entry(&core->keys.trust, support_revoke(SUPPORT_ALICE, SUPPORT_STAMP), &record.envelope);
+    const struct node_id alice = node_id_of(&core->keys.alice.key);
+    core->self.storage = EVENT_STORAGE_FAILED;
+    put(&record);
+    assert_true(authority_log_find_operator(&core->self.authority, &alice)->is_revoked);
+    assert_int_equal(core->answers.count, 0);
+    support_record_deinit(&record);
+}
+
 static void disk_failure_ends_pending_requests(void **state)
 {
     (void)state;
@@ -195,6 +208,7 @@ int main(void)
         SUPPORT_CORE_TEST(unknown_signer_is_refused_without_a_write),
         SUPPORT_CORE_TEST(full_disk_accepts_only_records_that_stop_jobs),
         SUPPORT_CORE_TEST(bad_clock_or_failed_disk_refuses_changes),
+        SUPPORT_CORE_TEST(failed_disk_lets_a_revocation_through),
         SUPPORT_CORE_TEST(disk_failure_ends_pending_requests),
         SUPPORT_CORE_TEST(requests_are_refused_while_loading),
         SUPPORT_CORE_TEST(leaving_node_refuses_records),
