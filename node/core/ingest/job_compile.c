@@ -345,6 +345,27 @@ static void hold_past(struct ingest *ingest, struct job *job)
     }
 }
 
+// Records this node's tasks as skipped for the time in which it followed edits that a revocation has voided.
+// Other nodes may have run theirs, and those runs would wait for this node for good.
+static void skip_voided(struct ingest *ingest, struct job *job)
+{
+    const struct ledger_skip skip = {.status = LEDGER_SKIPPED,
+                                     .reason = REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM)};
+    int64_t from_ms = INT64_MAX;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));)
+        if (record->kind == TABLE_RECORD_DEFINITION && !table_record_counts(record) &&
+            record->stamp > job->spec.since && record->schedule_tag != job->spec.schedule_tag)
+            from_ms = MIN_OF(from_ms, stamp_wall_ms(record->stamp));
+    from_ms = MAX_OF(MAX_OF(from_ms, job->low_water_ms), own_join_ms(ingest, job));
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state past = job->triggers[i];
+        if (from_ms >= past.cursor.decided_ms)
+            continue;
+        cursor_reset(&past.cursor, from_ms);
+        (void)schedule_skip_until(ingest->schedule, job, &past, job->triggers[i].cursor.decided_ms, &skip);
+    }
+}
+
 static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     const uint64_t followed = followed_until(ingest, job, definition);
@@ -410,6 +431,9 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     check_runnable(ingest, job);
     if (is_new_schedule)
         hold_past(ingest, job);
+    if (is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
+        jobs_runs_on(ingest->jobs, job, &ingest->self->id))
+        skip_voided(ingest, job);
     if (is_new_incarnation || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
         anti_entropy_recheck(ingest->ledger);
 }
