@@ -26,6 +26,7 @@
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/link_monitor.h"
+#include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
@@ -106,10 +107,10 @@ static bool is_dormant(const struct core *core, const struct job *job)
 
 static void maintain_job(struct core *core, struct job *job)
 {
-    if (is_dormant(core, job)) {
-        core->round.due_count += job->attempts.count;
+    core->round.due_count +=
+        job->attempts.count - MIN_OF(job->attempts.count, (size_t)JOBS_SETTLED_KEEP_COUNT);
+    if (is_dormant(core, job))
         return;
-    }
     JOBS_WORK_ON(&core->jobs, job);
     late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
@@ -119,7 +120,6 @@ static void maintain_job(struct core *core, struct job *job)
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
-    core->round.due_count += job->attempts.count;
     write_cursors(core, job);
     suspension_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
@@ -146,7 +146,7 @@ static void maintain_jobs(struct core *core)
     health_report_send(&core->schedule);
     if (left)
         return;
-    core->jobs.attempt_rows = core->round.due_count;
+    core->jobs.excess_attempts = core->round.due_count;
     core->is_idle = !core->round.is_busy;
 }
 
@@ -195,6 +195,7 @@ static void start_round(struct core *core)
                                 .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
     if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
+        dependency_trigger_note_waiting(&core->schedule);
         retention_tick(&core->ledger);
         prune(core);
     }

@@ -163,6 +163,12 @@ static uint64_t dependency_triggers(const struct ingest *ingest, const struct jo
     return triggers;
 }
 
+static size_t quota_below(const struct ingest *ingest, size_t excess_max)
+{
+    return ingest->jobs->excess_attempts > excess_max ? LEDGER_APPLY_PER_SIGNER_LOW
+                                                      : LEDGER_APPLY_PER_SIGNER_MAX;
+}
+
 // Makes room in memory for `count` more attempts of `signer`. At the limit, the signer's oldest finished
 // occurrences give way, since they are on disk. Returns false if the limit is taken up by unfinished ones.
 static bool reserve_quota(struct ingest *ingest, struct job *job, const struct node_id *signer,
@@ -170,21 +176,24 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
 {
     if (!count)
         return true;
-    size_t quota = ingest->jobs->attempt_rows > LEDGER_APPLY_MANY_COUNT ? LEDGER_APPLY_PER_SIGNER_LOW
-                                                                        : LEDGER_APPLY_PER_SIGNER_MAX;
-    quota += job->spec.fanout_kind == SPREAD_ROLLING ? 2 * ROLLOUT_NODE_COUNT_MAX
-             : job->spec.fanout_kind                 ? 2 * SPREAD_COUNT_MAX
-                                                     : 0;
-    size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
-    if (needed > quota) {
+    const size_t task_count = job->spec.fanout_kind == SPREAD_ROLLING ? 2 * ROLLOUT_NODE_COUNT_MAX
+                              : job->spec.fanout_kind                 ? 2 * SPREAD_COUNT_MAX
+                                                                      : 0;
+    const size_t kept_count = task_count + quota_below(ingest, LEDGER_APPLY_MANY_COUNT);
+    const size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
+    if (needed > kept_count) {
         // Evict an eighth more than necessary, so that not every record has to do this.
-        attempts_evict_oldest(&job->attempts, signer, needed - quota + quota / 8,
+        attempts_evict_oldest(&job->attempts, signer, needed - kept_count + kept_count / 8,
                               dependency_triggers(ingest, job));
-        if (attempts_count_of(&job->attempts, signer) + count > quota)
+        if (attempts_count_of(&job->attempts, signer) + count >
+            task_count + quota_below(ingest, LEDGER_APPLY_FLOOD_COUNT)) {
+            ingest->self->rejected++;
             return false;
+        }
     }
     // This total is only ever increased here. A recount once per second accounts for removed attempts.
-    ingest->jobs->attempt_rows += count;
+    if (job->attempts.count >= JOBS_SETTLED_KEEP_COUNT)
+        ingest->jobs->excess_attempts += count;
     return true;
 }
 

@@ -18,6 +18,7 @@
 #define NODE_CORE_INGEST_LEDGER_APPLY_H
 
 #include "node/core/ingest/late_claims.h"
+#include "proto/base/base.h"
 
 #include <stdbool.h>
 
@@ -32,10 +33,10 @@ enum {
     LEDGER_APPLY_OLD_CURSOR_MS = 3600 * 1000,
     LEDGER_APPLY_PER_SIGNER_MAX =
         2048, // max attempts in memory per job and signer: a full queue plus 10 min at one per second
-    // lower limit per job and signer, used once all jobs together have LEDGER_APPLY_MANY_COUNT attempts
-    LEDGER_APPLY_PER_SIGNER_LOW = 64,
-    // Number of attempts, over all jobs, above which LEDGER_APPLY_PER_SIGNER_LOW applies
-    LEDGER_APPLY_MANY_COUNT = 64 * 1024,
+    LEDGER_APPLY_PER_SIGNER_LOW = 64, // the limit when memory is short
+    // Values of jobs.excess_attempts above which the lower limit applies to finished attempts, and to all
+    LEDGER_APPLY_MANY_COUNT = BOUND(64 * 1024, 2),
+    LEDGER_APPLY_FLOOD_COUNT = 128 * 1024,
 };
 
 // Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.

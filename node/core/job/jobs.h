@@ -248,7 +248,8 @@ struct job_events {
     uint64_t upstream_serial;
     // Monotonic time at which to look again at the results that wait for the rate limit, or 0 if none does
     uint64_t rescan_ms;
-    bool awaits_boot; // a boot trigger has not fired yet for this boot of the machine
+    int64_t waiting_since_ms; // end of the oldest upstream result that has no run yet, or 0
+    bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
 };
 
 struct job_skips { // the runs that were skipped against the operator's intent since the job last ran
@@ -359,9 +360,10 @@ struct jobs {
     size_t count, capacity;
     struct job **by_index; // borrowed; NULL where an index is free
     size_t index_count, index_capacity;
-    size_t free_index;   // lowest index that may be free
-    struct heap due;     // timer heap: wall time of each job's next schedule_wake()
-    size_t attempt_rows; // approximate total size of all jobs' attempt tables
+    size_t free_index; // lowest index that may be free
+    struct heap due;   // timer heap: wall time of each job's next schedule_wake()
+    size_t
+        excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
     size_t deferred_count, deferred_capacity;
     struct owners owners;

@@ -205,6 +205,35 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     rate_scan_finish(&scan);
 }
 
+static int64_t oldest_waiting_ms(const struct schedule *schedule, const struct job *job)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    struct completions_found found;
+    completions_view_init(&view, schedule->sources, job);
+    for (size_t at = 0; at < view.count; at++) {
+        const int64_t ended_ms = view.results[at].ended_ms;
+        if (ended_ms <= window_start_ms(schedule, job) || low_water_covers(schedule->jobs, job, ended_ms))
+            continue;
+        for (uint16_t i = 0; i < job->trigger_count; i++) {
+            const struct upstream_trigger of = completions_trigger(schedule->sources, job, i);
+            if (of.trigger->kind != DEFINITION_AFTER || !completions_find(&of, &view, at, &found))
+                continue;
+            const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
+            if (!attempts_find(&job->attempts, &key))
+                return ended_ms;
+        }
+    }
+    return 0;
+}
+
+void dependency_trigger_note_waiting(struct schedule *schedule)
+{
+    JOBS_FOR_EACH (i, schedule->jobs) {
+        struct job *job = schedule->jobs->items[i];
+        job->events.waiting_since_ms = job->spec.has_dependencies ? oldest_waiting_ms(schedule, job) : 0;
+    }
+}
+
 void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct trigger_join *join = job->triggers[trigger].join;

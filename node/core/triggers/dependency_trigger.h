@@ -16,6 +16,10 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job);
 // Starts the runs that new upstream results trigger in the jobs that this node owns. Called after every event
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);
+// Updates `waiting_since_ms` of all downstream jobs. Call before their history is pruned: the low-water mark
+// must stay below a result that waits.
+void dependency_trigger_note_waiting(struct schedule *schedule);
+
 // Records the runs of a join that have waited beyond the limits of open_joins.h as missed.
 void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger);
 

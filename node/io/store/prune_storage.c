@@ -36,6 +36,12 @@ enum {
 #define ANSWERS_CAUSE                                                                                        \
     "(cause IS NOT NULL AND cause IN (" SCHEMA_CAUSES                                                        \
     ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
+
+// True if waiting work may depend on item `i`: its job has a hold, and it is not part of a scheduled success.
+#define IS_HELD                                                                                              \
+    "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND i.last >= h.since AND (i.cause IS NOT NULL OR "    \
+    "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND e.status BETWEEN 1 AND 8)))"
+#define IS_PINNED "(" ANSWERS_CAUSE " OR " IS_HELD ")"
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
 #define RAN_LATER                                                                                            \
@@ -149,10 +155,10 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
 
 int prune_plan_write(struct database *database, const struct effect_write *write, struct prune_task *ret_task)
 {
-    const int outcome = prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
-    if (!outcome && write->after_ms)
-        ret_task->cut_ms = MIN_OF(ret_task->cut_ms, write->after_ms);
-    return outcome;
+    static const char hold[] = "INSERT INTO hold VALUES (?1, ?2) ON CONFLICT (job) DO UPDATE SET since = ?2";
+    const int outcome = database_run(database, write->after_ms ? hold : "DELETE FROM hold WHERE job = ?1",
+                                     SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
+    return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
 }
 
 bool prune_is_done(const struct prune_task *task)
@@ -189,7 +195,7 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
 int prune_step(struct database *database, struct prune_task *task)
 {
     static const char batch[] = "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND "
-                                "last < ?3 AND NOT " ANSWERS_CAUSE " AND NOT " RAN_LATER " AND " ENDED;
+                                "last < ?3 AND NOT " IS_PINNED " AND NOT " RAN_LATER " AND " ENDED;
     int64_t end_ms = task->from_ms;
     int outcome = 0;
     for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
@@ -303,7 +309,7 @@ static int shorten_longest(struct database *database, int64_t long_count, size_t
 
 static int drop_oldest_items(struct database *database, int64_t count_max, size_t *ret_count)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " ANSWERS_CAUSE " AND " ENDED
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED " AND " ENDED
                               " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
@@ -361,7 +367,7 @@ static int drop_largest(struct database *database, const struct prune_progress *
     static const char output[] =
         "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
     static const char pinned[] =
-        "SELECT 4 * (SELECT COUNT(*) FROM item WHERE " ANSWERS_CAUSE ") > 3 * (SELECT COUNT(*) FROM item)";
+        "SELECT 4 * (SELECT COUNT(*) FROM item i WHERE " IS_PINNED ") > 3 * (SELECT COUNT(*) FROM item)";
     const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
     int64_t output_bytes = 0, is_pinned = 0;
     int outcome = database_number(database, output, NULL, &output_bytes);

@@ -28,7 +28,8 @@ struct prune_task {
 // before `before_ms` or are not among the newest `keep_runs` (0 for no count limit).
 int prune_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
                struct prune_task *ret_task) WARN_UNUSED;
-// Like prune_plan, for an EFFECT_WRITE_RETAIN.
+// Like prune_plan, for an EFFECT_WRITE_RETAIN. Also sets or lifts the job's hold, which binds the size limit
+// too.
 int prune_plan_write(struct database *database, const struct effect_write *write,
                      struct prune_task *ret_task) WARN_UNUSED;
 // Deletes the task's oldest batch, so that a long backlog neither delays other writes

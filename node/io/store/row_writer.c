@@ -327,8 +327,11 @@ static int forget_job(struct database *database, const char *job)
     static const char *const of_job[] = {
         ("DELETE FROM ledger WHERE row IN (SELECT ledger FROM item WHERE job = ?1) AND NOT EXISTS "
          "(SELECT 1 FROM item i WHERE i.ledger = ledger.row AND i.job <> ?1)"),
-        "DELETE FROM item WHERE job = ?1", "DELETE FROM cursor WHERE job = ?1",
-        "DELETE FROM pruned WHERE job = ?1", "DELETE FROM omitted WHERE job = ?1"};
+        "DELETE FROM item WHERE job = ?1",
+        "DELETE FROM cursor WHERE job = ?1",
+        "DELETE FROM hold WHERE job = ?1",
+        "DELETE FROM pruned WHERE job = ?1",
+        "DELETE FROM omitted WHERE job = ?1"};
     struct run_id run;
     int outcome = 0;
     sqlite3_stmt *runs =

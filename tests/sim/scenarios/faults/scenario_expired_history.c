@@ -275,6 +275,31 @@ static void waiting_retry_outlasts_the_history(void **state)
     scenario_end(sim);
 }
 
+static void waiting_upstream_result_outlasts_the_history(void **state)
+{
+    (void)state;
+    static const char *const UP[] = {"main/on-request"};
+    static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    struct sim *sim = begin(3);
+    struct sim_job job = {.name = "job", .waits = &AFTER, .rate = 2, .keep_ms = MINUTES(1)};
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "on-request"});
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(40));
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_run(sim, "on-request")), SIM_PUT_ADDED);
+        sim_run(sim, SECONDS(1));
+    }
+    sim_run(sim, MINUTES(6));
+    assert_int_equal(scenario_starts(sim, "job"), 2);
+    reboot_all(sim);
+    job.rate = 100;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(6));
+    assert_int_equal(scenario_starts(sim, "job"), 4);
+    assert_int_equal(count_items(sim->nodes[0], LEDGER_OK), 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +309,7 @@ int main(void)
         cmocka_unit_test(returning_owner_repeats_no_day_that_others_caught_up),
         cmocka_unit_test(backfill_ages_from_when_it_ran),
         cmocka_unit_test(waiting_retry_outlasts_the_history),
+        cmocka_unit_test(waiting_upstream_result_outlasts_the_history),
         cmocka_unit_test(honest_returning_node_is_not_accused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -134,6 +134,33 @@ static void runs_that_must_stay_displace_no_other_history(void **state)
     assert_int_equal(count_of("main/p"), 1);
 }
 
+static void a_hold_keeps_a_failed_run_at_the_size_limit(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    support_store_close(fixture);
+    fixture->options.size_max_bytes = 256 * 1024;
+    support_store_open(fixture);
+    support_store_write(
+        fixture,
+        &(struct effect_write){.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .after_ms = SUPPORT_WALL_MS});
+    for (int64_t i = 0; i < 1000; i++) {
+        const struct ledger_occurrence due = support_due("p", SUPPORT_WALL_MS + i * MINUTE_MS);
+        const struct ledger_result result = support_result(&due, i ? LEDGER_OK : LEDGER_FAILED);
+        support_store_result(fixture, &result);
+        if (i % 50 == 49)
+            support_store_settle(fixture);
+    }
+    support_store_query(fixture,
+                        &(struct effect_query){.query = 1,
+                                               .kind = EFFECT_QUERY_DUE,
+                                               .job = "main/p",
+                                               .until_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS},
+                        &rows);
+    assert_int_equal(rows.count, 1);
+    support_rows_deinit(&rows);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +171,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(tasks_of_a_successful_chunk_are_not_loaded, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(runs_that_must_stay_displace_no_other_history, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_hold_keeps_a_failed_run_at_the_size_limit, support_store_set_up,
                                         support_store_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
