@@ -30,8 +30,7 @@ enum effect_write_kind {
     EFFECT_WRITE_EVENT_LOG,
     EFFECT_WRITE_META, // set a metadata key; an empty value deletes it
     // Deletes a job's finished history older than before_ms or beyond keep_runs. Unless after_ms is 0, no
-    // limit
-    // deletes the failed or triggered runs from then on, because waiting work depends on them.
+    // limit deletes the failed or triggered runs from then on, because waiting work depends on them.
     EFFECT_WRITE_RETAIN,
     // Cleans up after a clock that ran ahead: deletes the run history and scheduling progress dated after
     // after_ms, for one job or for all (""). Within the first two minutes after after_ms, it deletes only the
