@@ -4,10 +4,10 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "crdt/permission_check.h"
-#include "crdt/secret_reach.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
+#include "node/core/api/job_problems.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
@@ -42,85 +42,20 @@ enum {
     STORAGE_LOSS_MS = 24 * 3600 * 1000, // a loss through damage needs attention for this long
 };
 
-struct found {
-    struct problems *problems;
-    uint64_t *unlisted; // owned; hashes of the problems that did not fit; may contain duplicates
-    size_t unlisted_count, unlisted_capacity;
-};
-
-static struct control_problem about(enum control_topic topic, const char *subject)
-{
-    return (struct control_problem){topic, subject, ""};
-}
-
-static struct control_problem about_node(const struct api *api, const struct node_id *id)
-{
-    return about(CONTROL_OF_NODE, fleet_node_name(api->fleet, id));
-}
-
-static struct control_problem about_job(const struct job *job)
-{
-    return about(definition_channel_name(job->name) ? CONTROL_OF_CHANNEL : CONTROL_OF_JOB, job->name);
-}
-
-static void add_line(struct problems *problems, struct control_problem finding, const struct reason *reason)
-{
-    problems->reasons[problems->count] = *reason;
-    finding.text = problems->reasons[problems->count].packed;
-    problems->findings[problems->count] = finding;
-    problems->list[problems->count++] = finding.text;
-}
-
-static void add_problem(struct found *found, struct control_problem finding, struct reason reason)
-{
-    // The hash is used only to count the problems that are not listed, so its key need not be secret: a
-    // collision merely lowers that count
-    static const uint8_t key[16];
-    struct problems *problems = found->problems;
-    for (size_t i = 0; i < problems->count; i++)
-        if (strcmp(problems->list[i], reason.packed) == 0)
-            return; // already listed, for example because several jobs have the same problem
-    if (problems->count < PROBLEMS_COUNT_MAX - 1) {
-        add_line(problems, finding, &reason);
-        return;
-    }
-    *APPEND(found->unlisted, found->unlisted_count, found->unlisted_capacity) =
-        short_hash(key, bytes_of_text(reason.packed));
-}
-
-static int compare_hash(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
-static void add_rest(struct found *found)
-{
-    size_t count = found->unlisted_count > 0;
-    if (found->unlisted_count)
-        qsort(found->unlisted, found->unlisted_count, sizeof *found->unlisted, compare_hash);
-    for (size_t i = 1; i < found->unlisted_count; i++)
-        count += found->unlisted[i] != found->unlisted[i - 1];
-    const struct reason more = reason_make(REASON_FINDING_MORE, count);
-    if (count)
-        add_line(found->problems, about(CONTROL_OF_MORE, ""), &more);
-    free(found->unlisted);
-}
-
 static const char *release_of(const char *version)
 {
     return version[0] ? version : "unknown";
 }
 
 // Reports the time zones that jobs use and for which another node has other rules (job/zone_agreement.h).
-static void compare_zone_data(const struct api *api, struct found *found)
+static void compare_zone_data(const struct api *api, struct problem_list *found)
 {
     const struct zones *zones = &api->self->zones;
     for (size_t i = 0; i < zones->count; i++) {
         const struct zones_agreement *agreement = &zones->items[i].agreement;
         const struct members_node *node = gossip_find(api->fleet->gossip, &agreement->other);
         if (node)
-            add_problem(found, about_node(api, &node->id),
+            problem_add(found, problem_about_node(api, &node->id),
                         reason_make(REASON_FINDING_ZONE_DATA_DIFFERS, zones->items[i].name,
                                     fleet_node_name(api->fleet, &node->id), release_of(zones->version),
                                     release_of(node->zone_data),
@@ -136,7 +71,7 @@ static int compare_name(const void *left, const void *right)
 
 // Reports online nodes that have the same name. A job that selects a node by that name could run on either
 // one.
-static void compare_names(const struct api *api, struct found *found)
+static void compare_names(const struct api *api, struct problem_list *found)
 {
     const struct directory_node **nodes = NULL;
     size_t count = 0, capacity = 0;
@@ -153,7 +88,7 @@ static void compare_names(const struct api *api, struct found *found)
         hex_encode(loser->id.b, NODE_ID_SIZE, id);
         id[8] = 0;
         if (!loser->has_restricted_invite)
-            add_problem(found, about(CONTROL_OF_NODE, loser->name),
+            problem_add(found, problem_about(CONTROL_OF_NODE, loser->name),
                         reason_make(REASON_FINDING_DUPLICATE_NAME, loser->name, id));
     }
     free(nodes);
@@ -169,7 +104,7 @@ static int compare_use(const void *left, const void *right)
 
 // Reports admissions that honest nodes do not sign: with a second runner key, for a name that a restricted
 // key may not take, or for a use of an invite that another node has consumed. The nodes need not be online.
-static void check_admissions(const struct api *api, struct found *found)
+static void check_admissions(const struct api *api, struct problem_list *found)
 {
     const struct directory_node **nodes = NULL;
     size_t count = 0, capacity = 0;
@@ -180,13 +115,13 @@ static void check_admissions(const struct api *api, struct found *found)
         if (node->shares_use)
             *APPEND(nodes, count, capacity) = node;
         if (node->has_runner_conflict)
-            add_problem(found, about(CONTROL_OF_NODE, node->name),
+            problem_add(found, problem_about(CONTROL_OF_NODE, node->name),
                         reason_make(REASON_FINDING_RUNNER_KEY_CONFLICT, node->name));
         if (!node->has_restricted_invite || !node->has_lost_name)
             continue;
         hex_encode(node->id.b, NODE_ID_SIZE, id);
         id[8] = 0;
-        add_problem(found, about(CONTROL_OF_NODE, node->name),
+        problem_add(found, problem_about(CONTROL_OF_NODE, node->name),
                     reason_make(REASON_FINDING_NAME_CONTESTED, node->name, id));
     }
     if (count)
@@ -195,13 +130,13 @@ static void check_admissions(const struct api *api, struct found *found)
         if (compare_use(&nodes[i - 1], &nodes[i]) != 0)
             continue;
         const char *inviter = fleet_node_name(api->fleet, &nodes[i]->admission->signer);
-        add_problem(found, about(CONTROL_OF_NODE, inviter),
+        problem_add(found, problem_about(CONTROL_OF_NODE, inviter),
                     reason_make(REASON_FINDING_INVITE_REUSED, inviter, nodes[i - 1]->name, nodes[i]->name));
     }
     free(nodes);
 }
 
-static void find_clones(const struct api *api, struct found *found)
+static void find_clones(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     char address[ADDRESS_TEXT_SIZE];
@@ -210,7 +145,7 @@ static void find_clones(const struct api *api, struct found *found)
             continue;
         const char *name = fleet_node_name(api->fleet, &members->nodes[i]->id);
         address_print(&members->nodes[i]->clone, address);
-        add_problem(found, about(CONTROL_OF_CLONE, name),
+        problem_add(found, problem_about(CONTROL_OF_CLONE, name),
                     reason_make(REASON_FINDING_NODE_CLONED, name, address));
     }
 }
@@ -218,7 +153,7 @@ static void find_clones(const struct api *api, struct found *found)
 // Warns that an operator's grant is about to expire, so that it can be renewed or the jobs signed with
 // another key.
 static void find_expiring(const struct api *api, const struct authority_log_operator *operator_,
-                          struct found *found)
+                          struct problem_list *found)
 {
     int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
     size_t jobs = 0;
@@ -228,14 +163,14 @@ static void find_expiring(const struct api *api, const struct authority_log_oper
         jobs += api->jobs->items[k]->row && !transient_is_job(api->jobs->items[k]->name) &&
                 node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
     if (jobs)
-        add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+        problem_add(found, problem_about(CONTROL_OF_OPERATOR, operator_->name),
                     reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
 }
 
 // Reports operator keys that have expired, are about to expire or are not valid yet. An expired key is
 // reported until it is revoked, because until then its holder could sign backdated records, which nodes
 // cannot tell from delayed ones.
-static void find_key_problems(const struct api *api, struct found *found)
+static void find_key_problems(const struct api *api, struct problem_list *found)
 {
     const struct authority_log *log = &api->self->authority;
     for (size_t i = 0; clock_is_sure(api->self) && i < log->operator_count; i++) {
@@ -243,10 +178,10 @@ static void find_key_problems(const struct api *api, struct found *found)
         if (operator_->is_revoked)
             continue;
         if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
-            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+            problem_add(found, problem_about(CONTROL_OF_OPERATOR, operator_->name),
                         reason_make(REASON_FINDING_KEY_POSTDATED, operator_->name));
         else if (permission_has_expired(log, &operator_->id, api->self->wall_ms))
-            add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
+            problem_add(found, problem_about(CONTROL_OF_OPERATOR, operator_->name),
                         reason_make(REASON_FINDING_KEY_EXPIRED, operator_->name));
         find_expiring(api, operator_, found);
     }
@@ -254,24 +189,24 @@ static void find_key_problems(const struct api *api, struct found *found)
 
 // Reports a problem and returns true if this node was expelled from the fleet, or is inactive because it is a
 // clone of another node. No other problem matters in that case. Also reports a node that lost its admission.
-static bool find_excluded(const struct api *api, struct found *found)
+static bool find_excluded(const struct api *api, struct problem_list *found)
 {
     char address[ADDRESS_TEXT_SIZE];
     if (api->self->is_expelled)
-        add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
+        problem_add(found, problem_about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
     else if (api->fleet->clone.is_passive) {
         address_print(&api->fleet->clone.address, address);
-        add_problem(
-            found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
+        problem_add(
+            found, problem_about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
             reason_make(REASON_FINDING_IS_CLONE, fleet_node_name(api->fleet, &api->self->id), address));
     }
     if (!directory_find(&api->self->directory, &api->self->id))
-        add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_NOT_MEMBER));
+        problem_add(found, problem_about_node(api, &api->self->id), reason_make(REASON_FINDING_NOT_MEMBER));
     return fleet_is_out(api->fleet);
 }
 
 // Reports dead nodes. Nodes that left deliberately or may sleep are not a problem.
-static void find_dead(const struct api *api, struct found *found)
+static void find_dead(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
@@ -282,7 +217,8 @@ static void find_dead(const struct api *api, struct found *found)
         const uint64_t silent_ms = fleet_silent_ms(api->fleet, &node->id);
         const enum reason_code code =
             silent_ms < EXPEL_ADVICE_MS ? REASON_FINDING_NODE_OFFLINE : REASON_FINDING_NODE_LONG_OFFLINE;
-        add_problem(found, about(CONTROL_OF_NODE, name), reason_make(code, name, silent_ms / 1000 * 1000));
+        problem_add(found, problem_about(CONTROL_OF_NODE, name),
+                    reason_make(code, name, silent_ms / 1000 * 1000));
     }
 }
 
@@ -298,47 +234,47 @@ static enum reason_code degradation_of(const struct members_node *node)
     return node->clock_trusted ? REASON_NONE : REASON_FINDING_NODE_CLOCK_UNTRUSTED;
 }
 
-static void find_degraded(const struct api *api, struct found *found)
+static void find_degraded(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         bool is_live_peer = !members_is_self(members, node) && members_is_live(node) && node->record.size;
         if (is_live_peer && degradation_of(node))
-            add_problem(found, about_node(api, &node->id),
+            problem_add(found, problem_about_node(api, &node->id),
                         reason_make(degradation_of(node), fleet_node_name(api->fleet, &node->id)));
     }
 }
 
-static void find_stalled(const struct api *api, struct found *found)
+static void find_stalled(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
         const struct node_id *id = &members->nodes[i]->id;
         if (stall_of(api->fleet, id) && members_is_live(members->nodes[i]))
-            add_problem(found, about_node(api, id),
+            problem_add(found, problem_about_node(api, id),
                         reason_make(REASON_FINDING_NODE_STALLED, fleet_node_name(api->fleet, id),
                                     stall_explain(stall_of(api->fleet, id)).packed));
     }
 }
 
 // Reports nodes that are online but have not answered our request to take over a job in time.
-static void find_silent(const struct api *api, struct found *found)
+static void find_silent(const struct api *api, struct problem_list *found)
 {
     JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; k < job->takeover.peer_count; k++) {
             const struct job_takeover_peer *peer = &job->takeover.peers[k];
             if (peer->is_overdue && !peer->answered && !fleet_is_offline(api->fleet, &peer->id))
-                add_problem(
-                    found, about_node(api, &peer->id),
+                problem_add(
+                    found, problem_about_node(api, &peer->id),
                     reason_make(REASON_FINDING_TAKEOVER_BLOCKED, fleet_node_name(api->fleet, &peer->id)));
         }
     }
 }
 
 // Reports the nodes whose records are ignored, each with the job of its latest one.
-static void find_ignored(const struct api *api, struct found *found)
+static void find_ignored(const struct api *api, struct problem_list *found)
 {
     const struct held_records *held = &api->ingest->held;
     AUTO_FREE struct node_id *signers = base_alloc(held->count + 1, sizeof *signers);
@@ -348,7 +284,7 @@ static void find_ignored(const struct api *api, struct found *found)
         if (!held_is_reported(item, api->self) || node_id_is_among(&item->signer, signers, count))
             continue;
         signers[count++] = item->signer;
-        add_problem(found, about_node(api, &item->signer),
+        problem_add(found, problem_about_node(api, &item->signer),
                     reason_make(REASON_FINDING_RECORDS_IGNORED, fleet_node_name(api->fleet, &item->signer),
                                 item->job));
     }
@@ -359,11 +295,11 @@ static bool is_within(const struct api *api, uint64_t at_ms, uint64_t span_ms)
     return at_ms && api->self->now_ms - at_ms < span_ms;
 }
 
-static void find_refused_workers(const struct api *api, struct found *found)
+static void find_refused_workers(const struct api *api, struct problem_list *found)
 {
     for (size_t i = 0; i < api->fleet->refusals.count; i++) {
         const struct worker_refusal *entry = &api->fleet->refusals.items[i];
-        const struct control_problem subject = about_node(api, &entry->node);
+        const struct control_problem subject = problem_about_node(api, &entry->node);
         const char *name = fleet_node_name(api->fleet, &entry->node);
         const struct directory_node *node = directory_find(&api->self->directory, &entry->node);
         if (!node || node->is_revoked || !node->is_worker)
@@ -371,13 +307,13 @@ static void find_refused_workers(const struct api *api, struct found *found)
         const bool may_be_unaware =
             directory_node_may_admit(node) && entry->refused_ms - entry->first_ms < WORKER_NEW_ROLE_MS;
         if (is_within(api, entry->refused_ms, WORKER_REPORT_MS) && !may_be_unaware)
-            add_problem(found, subject, reason_make(REASON_FINDING_WORKER_REFUSED, name, entry->kind));
+            problem_add(found, subject, reason_make(REASON_FINDING_WORKER_REFUSED, name, entry->kind));
         else if (is_within(api, entry->job_ms, WORKER_REPORT_MS) &&
                  !is_within(api, entry->job_ms, HELD_REPORT_MS) &&
                  signer_check_executor(api->jobs, entry->job, &entry->node) == SIGNER_REFUSED)
-            add_problem(found, subject, reason_make(REASON_FINDING_RECORDS_IGNORED, name, entry->job));
+            problem_add(found, subject, reason_make(REASON_FINDING_RECORDS_IGNORED, name, entry->job));
         if (is_within(api, entry->throttled_ms, WORKER_THROTTLED_MS))
-            add_problem(found, subject, reason_make(REASON_FINDING_WORKER_THROTTLED, name));
+            problem_add(found, subject, reason_make(REASON_FINDING_WORKER_THROTTLED, name));
     }
 }
 
@@ -408,237 +344,55 @@ static struct reason describe_unanswered(const struct api *api, const struct nod
 
 // Reports nodes that are not known to be offline but did not answer the status query. Their jobs may be
 // failing.
-static void find_unanswered(const struct api *api, uint64_t since_ms, struct found *found)
+static void find_unanswered(const struct api *api, uint64_t since_ms, struct problem_list *found)
 {
     for (size_t i = 0; i < api->net->peers.count; i++) {
         const struct peer_state *peer = api->net->peers.items[i];
         const struct node_id *id = &peer->datagram.id;
         if (!peer->silent_ms || peer->silent_ms < since_ms || fleet_may_sleep(api->fleet, id))
             continue;
-        add_problem(found, about_node(api, id),
+        problem_add(found, problem_about_node(api, id),
                     found->problems->count < PROBLEMS_COUNT_MAX - 1
                         ? describe_unanswered(api, id)
                         : reason_make(REASON_FINDING_NO_ANSWER, fleet_node_name(api->fleet, id)));
     }
 }
 
-// Returns true if the text of `problem` already tells the user what to do, or names a node that only has to
-// recover. For any other problem, the fix is to edit the job.
-static bool has_next_step(const char *problem)
-{
-    static const enum reason_code CODES[] = {REASON_SELF_PAUSED,
-                                             REASON_SIGNER_REVOKED,
-                                             REASON_SIGNER_EXPIRED,
-                                             REASON_SIGNER_POSTDATED,
-                                             REASON_OWNER_TOO_OLD,
-                                             REASON_SEE_RUNS,
-                                             REASON_EARLIER_RUNS_UNKNOWN,
-                                             REASON_NODE_OFFLINE,
-                                             REASON_NODE_NOT_SEEN,
-                                             REASON_NODE_DRAINED,
-                                             REASON_NODE_DISK_FULL,
-                                             REASON_NODE_UNAVAILABLE,
-                                             REASON_NODE_CLOCK_UNTRUSTED,
-                                             REASON_NODE_UNREACHABLE,
-                                             REASON_GROUP_BLOCKED,
-                                             REASON_FAILED_ON_OFFLINE_NODE,
-                                             REASON_HEALTH_REPORTS_DROPPED,
-                                             REASON_NO_MAJORITY,
-                                             REASON_JOB_QUARANTINED,
-                                             REASON_NO_VOTERS,
-                                             REASON_WEBHOOK_NO_LISTENER,
-                                             REASON_WEBHOOK_GATEWAY_DENIED,
-                                             REASON_WEBHOOK_GATEWAY_MISSING,
-                                             REASON_WEBHOOK_REFUSED,
-                                             REASON_NO_PEER_ONLINE,
-                                             REASON_SECRET_NOT_SEALED};
-    for (size_t i = 0; i < COUNT_OF(CODES); i++)
-        if (reason_find(problem, CODES[i]))
-            return true;
-    return false;
-}
-
-static void add_failure(const struct job *job, const struct health_summary *summary, struct found *found)
-{
-    const char *outcome = ledger_status_text(summary->status), *channel = definition_channel_name(job->name);
-    add_problem(found, about_job(job),
-                channel ? reason_make(REASON_FINDING_CHANNEL_FAILED, channel, outcome)
-                        : reason_make(REASON_FINDING_JOB_FAILED, job->name, outcome));
-}
-
-// Reports why a job cannot run or is overdue. If a problem comes from another node, the message says so,
-// because this node cannot verify it.
-static void add_job_problem(const struct api *api, const struct job *job, const struct api_job_state *state,
-                            struct found *found)
-{
-    const char *problem = state->health.problem.packed, *zone_problem = jobs_zone_problem(api->jobs, job);
-    if (reason_code(problem) == REASON_OVERDUE || state->health.summary.state == HEALTH_OVERDUE) {
-        add_problem(found, about_job(job), reason_make(REASON_FINDING_JOB_OVERDUE, job->name, problem));
-        return;
-    }
-    if (zone_problem && strcmp(problem, zone_problem) == 0) {
-        add_problem(found, about_node(api, &api->self->id),
-                    reason_make(REASON_FINDING_ZONE_UNKNOWN, problem));
-        return;
-    }
-    struct reason finding =
-        reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
-                    state->is_reported ? reason_make(REASON_FINDING_REPORTED, problem).packed : problem);
-    if (!has_next_step(problem))
-        reason_append(&finding, reason_make(REASON_FINDING_EDIT_JOB, job->name).packed);
-    add_problem(found, about_job(job), finding);
-}
-
-// Reports unhealthy jobs (alerts/health_check.h). Those that failed come first.
-static void find_unhealthy(const struct api *api, uint64_t query, struct found *found)
-{
-    const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
-    const struct job **others = NULL;
-    size_t count = 0, capacity = 0;
-    JOBS_FOR_EACH (i, api->jobs) {
-        const struct job *job = api->jobs->items[i];
-        if (!job->row || transient_is_job(job->name) ||
-            (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
-            continue;
-        const struct api_job_state state = api_job_state(api, job, query);
-        const enum health_state health = state.health.summary.state;
-        if (health == HEALTH_FAILED &&
-            reason_code(state.health.problem.packed) != REASON_FAILED_ON_OFFLINE_NODE)
-            add_failure(job, &state.health.summary, found);
-        if (health == HEALTH_FAILED ? state.health.problem.packed[0] != 0 : health_is_bad(health))
-            *APPEND(others, count, capacity) = job;
-    }
-    for (size_t i = 0; i < count; i++) {
-        const struct api_job_state state = api_job_state(api, others[i], query);
-        add_job_problem(api, others[i], &state, found);
-    }
-    free(others);
-}
-
-// Reports the nodes that a job for all nodes leaves out because they lack a feature. Other jobs simply run
-// elsewhere, or have no eligible node.
-static void find_missing_features(const struct api *api, struct found *found)
-{
-    JOBS_FOR_EACH (i, api->jobs) {
-        const struct job *job = api->jobs->items[i];
-        bool is_for_all = job->spec.is_per_node || job->spec.fanout_kind == SPREAD_ROLLING;
-        if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem ||
-            transient_is_job(job->name))
-            continue;
-        const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
-        for (const struct directory_node *node = NULL;
-             reach.definition && (node = directory_next(&api->self->directory, node));) {
-            const char *feature = jobs_find_missing_feature(api->fleet, reach.definition, &node->id);
-            if (feature && fleet_is_counted(api->fleet, &node->id) && jobs_selects(&reach, node))
-                add_problem(found, about_job(job),
-                            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
-                                        reason_make(REASON_OWNER_TOO_OLD, feature, node->name).packed));
-        }
-    }
-}
-
-// Returns what keeps the job from using the secret, or an empty reason. A node without the secret is no
-// problem if the secret's selection leaves it out and the job runs elsewhere.
-static struct reason check_secret(const struct api *api, const struct job *job, const char *secret_name)
-{
-    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
-    const char *namespace_name = reach.definition->namespace_name;
-    struct table_job *entry = table_find_secret(&api->self->table, namespace_name, secret_name);
-    char full[NAME_JOB_SIZE];
-    name_join_job(namespace_name, secret_name, full);
-    const char *name = name_short_job(full);
-    if (!entry || !entry->active)
-        return reason_make(REASON_SECRET_UNKNOWN, name, name);
-    const struct node_id signer = table_record_signer(entry->active);
-    if (!table_job_is_runnable(entry) ||
-        permission_has_expired(&api->self->authority, &signer, api->self->wall_ms))
-        return reason_make(REASON_SECRET_SIGNER_DENIED, name, name);
-    const struct secret *secret = table_job_secret(entry);
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));)
-        if (!secret_find_recipient(secret, &node->id) &&
-            (!reach.secrets || secret_selects(&secret->selection, node)))
-            return reason_make(REASON_SECRET_NOT_SEALED, name, node->name);
-    return (struct reason){0};
-}
-
-// Reports each job's first unusable secret, before a run is denied for it.
-static void find_missing_secrets(const struct api *api, struct found *found)
-{
-    JOBS_FOR_EACH (i, api->jobs) {
-        const struct job *job = api->jobs->items[i];
-        if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem ||
-            transient_is_job(job->name))
-            continue;
-        const struct definition *definition = jobs_definition(api->jobs, job);
-        struct reason problem = {0};
-        for (size_t k = 0; k < definition->secret_count && !problem.packed[0]; k++)
-            problem = check_secret(api, job, definition->secrets[k].name);
-        if (problem.packed[0])
-            add_problem(found, about_job(job),
-                        reason_make(REASON_FINDING_JOB_PROBLEM, job->name, problem.packed));
-    }
-}
-
-// Reports the records that this node does not load, and the jobs that any node has quarantined.
-static void find_quarantined(const struct api *api, struct found *found)
-{
-    const struct features plain = features_of_build();
-    for (size_t i = 0; i < api->self->quarantine.count; i++) {
-        const struct quarantine_item *item = &api->self->quarantine.items[i];
-        char id[2 * 6 + 1];
-        hex_encode(item->mark.record.b, sizeof id / 2, id);
-        if (quarantine_is_missing(item, &api->self->table))
-            add_problem(found, about_node(api, &api->self->id),
-                        reason_make(REASON_RECORD_QUARANTINED, id, item->mark.job));
-    }
-    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
-        const struct features *features = node->is_revoked ? NULL : fleet_features(api->fleet, &node->id);
-        const size_t count = features && memcmp(features, &plain, sizeof plain) != 0 ? api->jobs->count : 0;
-        for (size_t i = 0; i < count; i++) {
-            const struct job *job = api->jobs->items[i];
-            if (job->row && jobs_is_quarantined_by(job, features))
-                add_problem(found, about_job(job),
-                            reason_make(REASON_FINDING_JOB_PROBLEM, job->name,
-                                        reason_make(REASON_JOB_QUARANTINED, node->name, job->name).packed));
-        }
-    }
-}
-
 // Reports what a repair has lost, unless peers are there to send it again.
-static void find_storage_loss(const struct api *api, struct found *found)
+static void find_storage_loss(const struct api *api, struct problem_list *found)
 {
     const struct event_store_space *store = &api->self->store_space;
     if (!store->lost_ms || llabs(api->self->clock.system_ms - store->lost_ms) >= STORAGE_LOSS_MS ||
         fleet_has_other_peer(api->fleet))
         return;
-    add_problem(found, about_node(api, &api->self->id),
+    problem_add(found, problem_about_node(api, &api->self->id),
                 store->may_lack_jobs
                     ? reason_make(REASON_FINDING_STORAGE_LOST_JOBS, store->lost_ms, store->lost_jobs)
                     : reason_make(REASON_FINDING_STORAGE_LOST_HISTORY, store->lost_ms));
 }
 
-static void find_own(const struct api *api, struct found *found)
+static void find_own(const struct api *api, struct problem_list *found)
 {
-    const struct control_problem own = about_node(api, &api->self->id);
+    const struct control_problem own = problem_about_node(api, &api->self->id);
     if (api->self->storage == EVENT_STORAGE_FULL)
-        add_problem(found, own,
+        problem_add(found, own,
                     reason_make(REASON_FINDING_DISK_FULL, api->self->store_space.needed_bytes / 1024));
     if (api->self->storage == EVENT_STORAGE_FAILED)
-        add_problem(found, own, reason_make(REASON_FINDING_DISK_FAILED));
+        problem_add(found, own, reason_make(REASON_FINDING_DISK_FAILED));
     if (api->self->is_ready && !api->self->slots)
-        add_problem(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
+        problem_add(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
     if (!clock_is_trusted(api->self))
-        add_problem(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
+        problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->confined == MEMBER_CONFINED_NO)
-        add_problem(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
+        problem_add(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))
-        add_problem(found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_NO_PEER_ONLINE));
+        problem_add(found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_NO_PEER_ONLINE));
     if (discovery_has_failed(api->net))
-        add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
+        problem_add(found, own, reason_make(REASON_FINDING_ISOLATED));
 }
 
 // Reports that the clock is repeating due times that already ran (triggers/interval_fill_in.h).
-static void find_clock_behind(const struct api *api, struct found *found)
+static void find_clock_behind(const struct api *api, struct problem_list *found)
 {
     int64_t until_ms = 0;
     JOBS_FOR_EACH (i, api->jobs) {
@@ -647,11 +401,11 @@ static void find_clock_behind(const struct api *api, struct found *found)
             until_ms = MAX_OF(until_ms, fill_in_until_ms(api->ingest->schedule, &job->triggers[k]));
     }
     if (until_ms > api->self->wall_ms + CURSOR_AHEAD_MS)
-        add_problem(found, about_node(api, &api->self->id),
+        problem_add(found, problem_about_node(api, &api->self->id),
                     reason_make(REASON_FINDING_CLOCK_WENT_BACK, until_ms));
 }
 
-static void check_voters(const struct api *api, struct found *found)
+static void check_voters(const struct api *api, struct problem_list *found)
 {
     struct voter_view view;
     voter_view_get(api->fleet, &view);
@@ -659,21 +413,21 @@ static void check_voters(const struct api *api, struct found *found)
         return;
     const struct reason finding = voter_view_check(&view.voters);
     if (finding.packed[0])
-        add_problem(found, about(CONTROL_OF_FLEET, ""), finding);
+        problem_add(found, problem_about(CONTROL_OF_FLEET, ""), finding);
     for (size_t i = 0; i < view.voters.count; i++)
         if (view.items[i].state >= CONTROL_VOTER_WORKER)
-            add_problem(found, about(CONTROL_OF_FLEET, ""),
+            problem_add(found, problem_about(CONTROL_OF_FLEET, ""),
                         reason_make(REASON_FINDING_VOTER_REMOVED, view.items[i].name));
 }
 
 void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
 {
-    struct found found = {.problems = ret};
+    struct problem_list found = {.problems = ret};
     *ret = (struct problems){0};
     if (find_excluded(api, &found))
         return;
     find_own(api, &found);
-    find_quarantined(api, &found);
+    job_problems_find_quarantined(api, &found);
     find_storage_loss(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
@@ -690,10 +444,8 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     check_admissions(api, &found);
     find_clones(api, &found);
     if (api->self->authority.has_fork)
-        add_problem(&found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+        problem_add(&found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
     // Job problems come last, because there may be thousands and they would crowd out the others.
-    find_unhealthy(api, query, &found);
-    find_missing_features(api, &found);
-    find_missing_secrets(api, &found);
-    add_rest(&found);
+    job_problems_find(api, query, &found);
+    problem_list_finish(&found);
 }
