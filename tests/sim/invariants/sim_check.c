@@ -162,8 +162,8 @@ static bool was_overdue(const struct sim_node *node, const struct job *job, cons
            node->sim->now_ms - hold->taking_ms >= (lacked_links ? OVERDUE_NO_LINKS_MS : OVERDUE_MS);
 }
 
-// Returns why the takeover that `node` has completed need not bind `peer`. A missing answer is excused if
-// the node has given up on the peer.
+// Returns why the takeover that `node` has completed need not bind `peer`. Only an injected fault excuses a
+// missing answer, and only if the node has also given up on the peer.
 static enum sim_exemption excuse_promise(const struct sim_node *node, const struct sim_node *peer,
                                          const struct job *job, const struct sim_ownership *hold)
 {
@@ -171,11 +171,12 @@ static enum sim_exemption excuse_promise(const struct sim_node *node, const stru
     const struct sim_disk *disk = &peer->disk;
     const bool is_given_up = !(hold->answered >> peer->index & 1) &&
                              (was_dead(node->core, id) || was_overdue(node, job, hold, id));
-    if (is_given_up)
+    if (is_given_up && sim_connectivity_may_miss(node, peer))
         return EXEMPT_PROMISE_UNREACHABLE;
     if (peer == node)
         return EXEMPT_NONE;
-    if (disk->is_broken || (disk->changed_ms && disk->changed_ms >= hold->asked_ms))
+    if (disk->is_broken || (disk->is_full && is_given_up) ||
+        (disk->changed_ms && disk->changed_ms >= hold->asked_ms))
         return EXEMPT_PROMISE_DISK;
     // Either machine may have answered.
     return sim_exempt_if((peer->clone && sim_clone_is_passive(peer)) ||

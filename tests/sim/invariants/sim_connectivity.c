@@ -145,8 +145,9 @@ static bool is_impaired(const struct sim_node *node)
         if (sim->net->cuts[node->index * sim->node_count + i] ||
             sim->net->cuts[i * sim->node_count + node->index])
             return true;
-    return !sim_node_is_up(node) || sim_check_is_recent(sim, node->up_ms) || node->clone ||
-           node->firewall.kind || sim->net->tcp_blocks[node->index];
+    // A leaving node announces its departure first, and stays up while it hands over its records.
+    return !sim_node_is_up(node) || sim_check_is_recent(sim, MAX_OF(node->up_ms, node->leaving_ms)) ||
+           node->clone || node->firewall.kind || sim->net->tcp_blocks[node->index];
 }
 
 bool sim_connectivity_may_miss(const struct sim_node *node, const struct sim_node *peer)

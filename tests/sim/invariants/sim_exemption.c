@@ -11,7 +11,7 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
     [EXEMPT_DENIED_TIME_UNKNOWN] = "denial: most clocks of the fleet may be wrong",
     [EXEMPT_DENIED_NO_SECRET] = "denial: the operator has not stored the job's secret",
     [EXEMPT_PROMISE_UNREACHABLE] =
-        "promise missing: the new owner had given up on the node as dead or overdue",
+        "takeover without a node's promise: the node was down or may have been cut off",
     [EXEMPT_PROMISE_DISK] = "takeover without a node's promise: its disk was full, broken or replaced",
     [EXEMPT_PROMISE_CLONED] = "takeover without a node's promise: the node was cloned",
     [EXEMPT_ATTEMPT_LOST] = "same attempt twice: the first died with its runner",

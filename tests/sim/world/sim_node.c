@@ -264,6 +264,8 @@ static void deliver_request(struct sim_node *node, struct event *event, struct b
     arena_allow(&arena, message.size);
     int outcome = control_request_decode(message, &arena, &event->is.control.request);
     assert(outcome == 0);
+    if (event->is.control.request.kind == CONTROL_LEAVE)
+        node->leaving_ms = node->sim->now_ms;
     sim_node_step(node, event);
     arena_deinit(&arena);
 }

@@ -60,6 +60,7 @@ struct sim_node {
     uint64_t gap_end_ms;    // true time at which the last long pause ended
     uint64_t clock_set_ms;  // true time until which the runner may see requests from before a clock step
     bool has_lost_data;     // the disk lost records that the runner may still know
+    uint64_t leaving_ms;    // true time at which it last received a request to leave, or 0
     bool has_left;          // the core emitted EFFECT_EXIT
     uint64_t left_heard_by; // bit set of the running nodes that it could reach then
     bool is_malicious;      // has sent forged messages (sim_malicious.h)

@@ -158,6 +158,7 @@ static void status_names_a_machine_that_holds_up_jobs(void **state)
          // A node that is not ready ignores takeovers; repeat because each runner heartbeat resets the flag
          i++) {
         mute->core->self.is_ready = false;
+        sim_check_disturbed(sim); // the simulator must know of this injected fault
         sim_run(sim, 10);
     }
     char wanted[128];
