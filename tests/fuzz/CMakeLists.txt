@@ -45,12 +45,18 @@ if(KATYDID_FUZZ)
     target_link_options(fuzz_script PUBLIC ${traced})
 endif()
 target_link_libraries(fuzz_edits PRIVATE fuzz_script)
-target_link_libraries(fuzz_runner PRIVATE fuzz_script)
+
+add_library(runner_fixture OBJECT runner_fixture.c)
+target_compile_definitions(runner_fixture PRIVATE _GNU_SOURCE)
+target_link_libraries(runner_fixture PUBLIC unit_support)
+target_link_options(runner_fixture PUBLIC LINKER:--wrap=account_find)
+add_library(fuzz_sender OBJECT script_sender.c)
+target_link_libraries(fuzz_sender PUBLIC fuzz_script)
+target_link_libraries(fuzz_runner PRIVATE fuzz_sender fuzz_script runner_fixture)
 
 # Each target says why it replaces these functions.
 target_link_options(fuzz_edits PRIVATE
     LINKER:--wrap=sim_check_stepped,--wrap=sim_check_requested,--wrap=sim_check_denied,--wrap=sim_group_started)
-target_link_options(fuzz_runner PRIVATE LINKER:--wrap=account_find)
 target_link_options(fuzz_stream_command PRIVATE LINKER:--wrap=process_log)
 target_link_options(fuzz_upgrade PRIVATE LINKER:--wrap=file_close_fd)
 target_link_options(fuzz_backup PRIVATE LINKER:--wrap=crypto_pwhash)

@@ -1,4 +1,4 @@
-// scratch.h - files for the fuzz targets whose code reads from the disk.
+// scratch.h - files for the fuzz and property tests whose code reads from the disk.
 #ifndef TESTS_FUZZ_SCRATCH_H
 #define TESTS_FUZZ_SCRATCH_H
 

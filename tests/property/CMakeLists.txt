@@ -5,11 +5,10 @@ set(planted scope_has_namespace scope_has_user scope_has_node scope_has_action s
             verified_node signer_judge signer_statement_of directory_node_is_selected permission_for_secret
             table_recheck event_set_recheck rollback_recheck rollback_narrow directory_node_may_admit
             scope_may_invite)
-set(wrapped ${planted} account_find fsync fdatasync)
-list(TRANSFORM wrapped PREPEND "LINKER:--wrap=")
+list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(property_scopes scopes.c draw_fleet.c draw_records.c oracle.c replica_check.c runner_check.c
                                planted_holes.c)
 target_compile_definitions(property_scopes PRIVATE KATYDID_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-target_link_libraries(property_scopes PRIVATE sim_fast_crypto)
-target_link_options(property_scopes PRIVATE ${wrapped})
+target_link_libraries(property_scopes PRIVATE runner_fixture fuzz_scratch sim_fast_crypto)
+target_link_options(property_scopes PRIVATE ${planted})
 katydid_test(property.scopes NICE PROGRAM property_scopes)

@@ -1,24 +1,21 @@
 // runner_check.c - acts as a compromised network process: shows the runner's verification every record, and
 // asks check_start() to start every definition, for a due time and for each plausible cause.
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "node/ledger/boot_cause.h"
-#include "node/ledger/row_accessors.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/secrets/secret_lookup.h"
+#include "tests/fuzz/runner_fixture.h"
+#include "tests/fuzz/scratch.h"
 #include "tests/property/trial.h"
-#include "tests/unit/support/support_dir.h"
 
 enum { RUNNING_COUNT_MAX = 2 };
 
 struct test_runner {
     struct trial *trial;
     enum actor node;
-    char path[SUPPORT_DIR_SIZE];
-    int directory;
     struct verified_records verified;
     struct zone_files zones;
     struct replay_guard replay_guard;
@@ -28,30 +25,6 @@ struct test_runner {
     struct policy policy;
     struct account_cache accounts;
 };
-
-// Every user exists and is the test's own, so that the answers are the same with and without root.
-const struct account *__wrap_account_find(struct account_cache *cache, const char *name, uint64_t now_ms);
-const struct account *__wrap_account_find(struct account_cache *cache, const char *name, uint64_t now_ms)
-{
-    struct account *account = &cache->slots[0].account;
-    (void)now_ms;
-    snprintf(account->name, sizeof account->name, "%s", name);
-    account->user = geteuid();
-    return account;
-}
-
-// The runner's files need not be durable here, and waiting for the disk would take most of the time.
-int __wrap_fsync(int fd);
-int __wrap_fsync(int fd)
-{
-    return fd < 0 ? -1 : 0;
-}
-
-int __wrap_fdatasync(int fd);
-int __wrap_fdatasync(int fd)
-{
-    return __wrap_fsync(fd);
-}
 
 // Creates the runner's files as `init` or `join` would: with the honest records up to the node's own.
 static void runner_open(struct test_runner *runner)
@@ -71,10 +44,8 @@ static void runner_open(struct test_runner *runner)
          fact->signer != runner->node || fact->kind != FACT_KEYS; fact++)
         if (fact->kind != FACT_AUTHORITY && fact->kind != FACT_KEYS)
             proof[initial.node_count++] = buffer_view(&record_of(trial, fact)->envelope);
-    support_dir_make(runner->path);
-    runner->directory = open(runner->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (verified_create(runner->directory, &initial) ||
-        !verified_open(&runner->verified, runner->directory, &reason))
+    const int directory = scratch_reset();
+    if (verified_create(directory, &initial) || !verified_open(&runner->verified, directory, &reason))
         abort();
     zone_files_init(&runner->zones);
     runner->running.authority.definer = node_id_of(&trial->signers[RESTRICTED].key);
@@ -87,8 +58,6 @@ static void runner_close(struct test_runner *runner)
 {
     verified_close(&runner->verified);
     zone_files_deinit(&runner->zones);
-    close(runner->directory);
-    support_dir_remove(runner->path);
 }
 
 static void feed(struct test_runner *runner, const int *indexes, int count)
@@ -103,21 +72,14 @@ static void feed(struct test_runner *runner, const int *indexes, int count)
 // Shows the runner a result or skip record as the cause of the start, and returns the id of that cause.
 static struct hash prove_upstream(struct test_runner *runner, const struct start *start)
 {
-    CLEANUP(arena_deinit) struct arena arena = {0};
     struct frame frame = {.kind = FRAME_PROOF,
                           .data = buffer_view(&record_of(runner->trial, start->cause)->envelope)};
     struct ledger_occurrence downstream = {
         .incarnation = start->definition->incarnation, .schedule_version = 1, .trigger = TRIGGER_UPSTREAM};
-    struct envelope envelope;
-    struct row_list list;
-    struct event_row row = {0};
     struct verified_answer answer;
-    if (envelope_parse(frame.data, &envelope) || row_list_decode(&envelope, &arena, &list))
-        abort();
-    row_list_get(&list, 0, &row);
     snprintf(downstream.job, sizeof downstream.job, "%s", job_names[start->definition->job]);
-    frame.cause = downstream.cause = row_upstream_id(&row, row_occurrence(&row)).hash;
-    frame.record = occurrence_id_of_run(&downstream).hash;
+    if (!runner_fixture_fill_proof(&frame, downstream))
+        abort();
     verified_add_result(&runner->verified, &frame, &answer);
     return frame.cause;
 }

@@ -9,10 +9,9 @@
 
 #include <string.h>
 
-static void create_files(struct sim_runner *runner)
+void sim_authorize_create_files(const struct sim_fleet *fleet, const struct sim_identity *identity,
+                                int directory)
 {
-    const struct sim_fleet *fleet = runner->node->sim->fleet;
-    const struct sim_identity *identity = runner->node->identity;
     const struct bytes grant = buffer_view(&fleet->records[1].envelope);
     const struct bytes node = buffer_view(&sim_fleet_record_of(fleet, identity->number, 0)->envelope);
     struct verified_initial initial = {.pin = {.fleet = fleet->id, .node_key = identity->signer.key},
@@ -22,7 +21,7 @@ static void create_files(struct sim_runner *runner)
                                        .node = &node,
                                        .node_count = 1};
     memcpy(initial.pin.node_name, identity->name, sizeof initial.pin.node_name);
-    const int r = verified_create(runner->directory, &initial);
+    const int r = verified_create(directory, &initial);
     assert(r == 0);
 }
 
@@ -37,7 +36,7 @@ void sim_authorize_open(struct sim_runner *runner)
 {
     struct reason reason;
     if (sim_files_is_empty(runner->directory))
-        create_files(runner);
+        sim_authorize_create_files(runner->node->sim->fleet, runner->node->identity, runner->directory);
     const bool is_open = verified_open(&runner->real->verified, runner->directory, &reason);
     const int r = journal_open(&runner->real->journal, runner->directory, sim_node_wall_ms(runner->node),
                                add_leftover, &runner->real->processes);

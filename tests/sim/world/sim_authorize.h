@@ -7,6 +7,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/watch/watchers_supervisor.h"
+#include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_runner.h"
 
 struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) that the checks use
@@ -23,7 +24,10 @@ struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) tha
     uint64_t tokens, tokens_at_ms;
 };
 
-// Loads the runner's files. On a new machine, first writes them as `katydid join` does.
+// Writes the runner's files of a node into an empty directory, as `katydid join` does.
+void sim_authorize_create_files(const struct sim_fleet *fleet, const struct sim_identity *identity,
+                                int directory);
+// Loads the runner's files. On a new machine, first creates them.
 void sim_authorize_open(struct sim_runner *runner);
 void sim_authorize_close(struct sim_runner *runner); // drops all that the runner holds in memory
 
