@@ -57,6 +57,7 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
     [EXEMPT_DURABLE_STORE_FULL] = "vote not on disk: a full store replaced it with its low-water mark",
     [EXEMPT_DURABLE_RESTORED] = "vote not on disk: a voter's disk was restored",
     [EXEMPT_VOTING_RESTORED] = "at-most-once run not started or misreported: a disk was restored",
+    [EXEMPT_VOTING_END_LOST] = "upstream success not followed: a power cut erased the result",
     [EXEMPT_VOTING_CLOCK] = "at-most-once run not started or not recorded: clocks were wrong",
     [EXEMPT_VOTING_CHANGED] = "at-most-once run not started: the job was paused or rescheduled",
     [EXEMPT_VOTING_TOO_OLD] = "at-most-once run not caught up: a seal or a full store expired it",

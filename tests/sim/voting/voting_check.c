@@ -134,6 +134,36 @@ static void check_run(struct voting_world *world, const struct voting_job *job,
     voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, job, run));
 }
 
+// Returns the fault that may have erased the success of a run before any other node knew of it.
+static enum sim_exemption excuse_lost_success(const struct voting_world *world,
+                                              const struct voting_occurrence *run)
+{
+    for (size_t i = 0; i < MAX_OF(run->shard_count, 1U); i++) {
+        const struct sim_start *start = &world->sim->check->starts[run->last_starts[i] - 1];
+        if (start->is_lost || start->is_end_lost)
+            return EXEMPT_VOTING_END_LOST;
+    }
+    return sim_exempt_if(voting_was_restored(world, voting_nodes_of(world->sim, run), run->date_ms),
+                         EXEMPT_VOTING_RESTORED);
+}
+
+// Makes `run` ready if the commands of its upstream run have succeeded, unless a fault erased that result.
+static void follow_upstream(struct voting_world *world, const struct voting_job *upstream_job,
+                            const struct voting_occurrence *upstream, struct voting_occurrence *run)
+{
+    if (!has_succeeded(world->sim, upstream) && upstream->status != LEDGER_OK)
+        return;
+    if (upstream->status != LEDGER_OK) {
+        voting_expect(world, SIM_RULE_RECORDED, upstream_job, upstream,
+                      (struct voting_verdict){false, excuse_lost_success(world, upstream)});
+        return;
+    }
+    run->ready_ms = upstream->ended_ms;
+    run->origin = has_succeeded(world->sim, upstream)
+                      ? upstream->origin | voting_nodes_of(world->sim, upstream)
+                      : world->all;
+}
+
 void voting_check(struct voting_world *world)
 {
     for (struct voting_job *job = world->jobs; job < world->jobs + VOTING_JOB_COUNT; job++) {
@@ -143,13 +173,8 @@ void voting_check(struct voting_world *world)
     for (struct voting_job *job = world->jobs; job < world->jobs + VOTING_JOB_COUNT; job++)
         for (size_t i = 0; job->options.guarantee == DEFINITION_AT_MOST_ONCE && i < job->run_count; i++) {
             struct voting_occurrence *run = &job->runs[i];
-            const struct voting_occurrence *upstream = job->trigger >= BY_UPSTREAM ? &job[-1].runs[i] : NULL;
-            if (upstream && upstream->status == LEDGER_OK) {
-                run->ready_ms = upstream->ended_ms;
-                run->origin = has_succeeded(world->sim, upstream)
-                                  ? upstream->origin | voting_nodes_of(world->sim, upstream)
-                                  : world->all;
-            }
+            if (job->trigger >= BY_UPSTREAM)
+                follow_upstream(world, &job[-1], &job[-1].runs[i], run);
             if (run->ready_ms || run->started_ms)
                 check_run(world, job, run);
         }
