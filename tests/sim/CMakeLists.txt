@@ -11,6 +11,7 @@ set(files append_log_open append_log_append append_log_append_buffered append_lo
           checksummed_file_write checksummed_file_read) # the runner's files are in memory (world/sim_files.h)
 list(TRANSFORM files PREPEND "LINKER:--wrap=")
 target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
+target_link_options(sim PUBLIC LINKER:--wrap=message_promise_encode LINKER:--undefined=sim_node_step)
 # These scenarios forge records, measure compression, or depend on real hashes. The others use the stand-ins below.
 set(with_real_crypto forged_records forged_dispatch hostile hostile_votes record_signers output_transfer remote_dispatch)
 foreach(source ${scenarios})

@@ -13,6 +13,7 @@
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/local/runner_frame.h"
+#include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_group.h"
@@ -31,8 +32,10 @@ enum {
     DISTURBED_MS = 60 * 1000,   // duplicates are tolerated for this long after a fault
     OVERDUE_MS = 4900,          // a takeover waits at least this long for a live node; allows for clock drift
     OVERDUE_NO_LINKS_MS = 1950, // the same for a node that has announced that it has no links
-    START_MS = 1000,            // maximum delivery time of a START frame
-    STEP_GRACE_MS = 3000,       // runs claimed before a clock step may start this long after it
+    TRACKED_MAX = 32,           // ownership is not tracked in scenarios with more jobs
+    OTHER_REPLICA_COUNT = SIM_CHECK_REPLICA_COUNT - 1,
+    START_MS = 1000,      // maximum delivery time of a START frame
+    STEP_GRACE_MS = 3000, // runs claimed before a clock step may start this long after it
 };
 
 void sim_check_deinit(struct sim_check *check)
@@ -138,11 +141,20 @@ static void track_takeover(struct sim *sim, const struct job *job, struct sim_ow
     }
     for (size_t i = 0; i < job->takeover.peer_count; i++) {
         size_t node = index_of(sim, &job->takeover.peers[i].id);
-        if (node >= 64)
-            continue;
-        hold->asked |= UINT64_C(1) << node;
-        hold->answered |= (uint64_t)job->takeover.peers[i].answered << node;
+        if (node < 64)
+            hold->asked |= UINT64_C(1) << node;
     }
+}
+
+void sim_check_replied(struct sim *sim, const struct sim_node *node, const struct message_promise_job *reply)
+{
+    const struct ledger_epoch epoch = {.number = reply->epoch_number, .node = reply->epoch_node};
+    if (node->index >= 64 || reply->request_epoch != epoch.number || !sim->check->hold_count)
+        return;
+    struct sim_ownership *holds = hold_of(sim, reply->job, 0);
+    for (size_t i = 0; holds && i < sim->node_count; i++)
+        if (holds[i].incarnation == reply->incarnation && compare_epochs(&holds[i].epoch, &epoch) == 0)
+            holds[i].answered |= UINT64_C(1) << node->index;
 }
 
 // Returns whether the core considers the node dead, or changed that node's state during this step.
@@ -190,6 +202,45 @@ static bool has_promised(const struct sim_node *peer, const struct job *job)
     return own && compare_epochs(&own->ownership.promised, &job->ownership.epoch) >= 0;
 }
 
+static bool may_stay_silent(const struct sim_node *node, const struct sim_node *peer)
+{
+    return sim_connectivity_may_miss(node, peer) || peer->disk.is_full || peer->disk.is_broken ||
+           peer->is_malicious;
+}
+
+// Checks that a completed takeover has asked the nodes that it must, whichever the core chose to wait for.
+static void check_asked(struct sim *sim, const struct sim_node *node, const struct job *job,
+                        uint64_t answered)
+{
+    const struct sim_ownership *holds = hold_of(sim, job->name, 0);
+    const struct sim_node *overlooked = NULL;
+    const int promise_count = __builtin_popcountll(answered);
+    int silent_count = 0, unasked_count = 0;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_node *peer = sim->nodes[i];
+        if (peer == node || answered >> i & 1 || peer->identity->is_worker)
+            continue;
+        if (may_stay_silent(node, peer)) {
+            silent_count++;
+            continue;
+        }
+        unasked_count++;
+        if (holds[i].is_owner && holds[i].incarnation == job->incarnation)
+            overlooked = peer;
+    }
+    if (!sim_rule_unless(sim, SIM_RULE_TAKEOVER, promise_count >= OTHER_REPLICA_COUNT || !unasked_count,
+                         sim_exempt_if(silent_count && promise_count + silent_count >= OTHER_REPLICA_COUNT,
+                                       EXEMPT_PROMISE_UNREACHABLE)))
+        sim_fail(sim, "%s takes %s over with %d promises, although %d more nodes could answer",
+                 node->identity->name, job->name, promise_count, unasked_count);
+    // Only the replicas may know who the previous owner is.
+    if (overlooked &&
+        !sim_rule_unless(sim, SIM_RULE_TAKEOVER, false,
+                         sim_exempt_if(silent_count >= OTHER_REPLICA_COUNT, EXEMPT_PROMISE_UNREACHABLE)))
+        sim_fail(sim, "%s takes %s over without the promise of its owner %s", node->identity->name, job->name,
+                 overlooked->identity->name);
+}
+
 // Records a completed takeover as a promise by every node that was asked and is not excused.
 static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
                             struct sim_ownership *hold)
@@ -197,8 +248,10 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
     bool was_asked = compare_epochs(&hold->epoch, &job->ownership.epoch) == 0;
     hold->process = node->process;
     hold->taken_ms = sim->now_ms;
+    if (sim->node_count <= 64 && sim->jobs->name_count <= TRACKED_MAX)
+        check_asked(sim, node, job, was_asked ? hold->answered : 0);
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
-        if (!(hold->asked >> i & 1))
+        if (!((hold->asked | hold->answered) >> i & 1))
             continue;
         const enum sim_exemption exemption = excuse_promise(node, sim->nodes[i], job, hold);
         if (exemption) {
@@ -249,8 +302,6 @@ static void track_job(struct sim *sim, struct sim_node *node, const struct job *
                  (unsigned long long)hold->promised.number, job->name,
                  (unsigned long long)job->ownership.promised.number);
 }
-
-enum { TRACKED_MAX = 32 }; // ownership is not tracked in scenarios with more jobs
 
 // Work limits per step, as counts so that they do not depend on the host. On a fast host a ranking score
 // takes about 0.5 microseconds and a signature 60.

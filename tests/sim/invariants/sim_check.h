@@ -7,6 +7,7 @@
 // - No node starts the same attempt twice.
 // - An owner that starts a run has taken the job over since its process started and since it was last
 //   suspended, and has not promised the job to another node. Promises made in a takeover hold forever.
+// - A takeover has the promises of the previous owner and of as many nodes as the job has other replicas.
 // - Duplicate runs are counted, unless the first run was lost. In strict mode they are failures unless a
 //   fault separated the nodes.
 //
@@ -21,9 +22,12 @@
 #include "tests/sim/invariants/sim_connectivity.h"
 #include "tests/sim/invariants/sim_propagation.h"
 
+struct message_promise_job;
 struct sim;
 struct sim_node;
 struct sim_run;
+
+enum { SIM_CHECK_REPLICA_COUNT = 3 }; // nodes that must store a job's history, including its owner
 
 struct sim_start { // a run that was started
     struct hash occurrence;
@@ -56,8 +60,9 @@ struct sim_ownership { // one node's ownership state for one job
     struct ledger_epoch epoch;    // the node's own epoch
     uint64_t asked_ms;            // true time at which its takeover started
     uint64_t taking_ms;           // true time since which it has been taking the job over, in any epoch
-    uint64_t asked, answered;     // bit sets of nodes, during a takeover
-    struct run_id asked_run;      // the last run that the node requested from its runner
+    uint64_t asked;          // bit set of the nodes that it says it waits for; this only adds to its duties
+    uint64_t answered;       // bit set of the nodes that have sent a promise for `epoch`
+    struct run_id asked_run; // the last run that the node requested from its runner
     bool is_owner;
     bool has_ballot;   // the node's runner has drawn a ballot for the job
     bool is_restored;  // a revocation has undone the deletion of this incarnation
@@ -99,6 +104,8 @@ void sim_check_restored(struct sim *sim, const struct sim_node *node);
 // Records that `copy` has a clone of the disk of `of`, and so inherits its promises.
 void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of);
 void sim_check_stepped(struct sim *sim, struct sim_node *node);
+// Records the reply that `node` sends to a takeover request.
+void sim_check_replied(struct sim *sim, const struct sim_node *node, const struct message_promise_job *reply);
 void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *start);
 void sim_check_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job);
 void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied);

@@ -1,5 +1,6 @@
 #include "tests/sim/world/sim_node.h"
 
+#include "proto/peer/message.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_net.h"
@@ -235,6 +236,21 @@ static void check_busy_loop(struct sim_node *node)
              (long long)(wall_ms - sim_node_wall_ms(node)));
 }
 
+static const struct sim_node *stepping; // the node whose core is executing, or NULL
+
+// Shows the checker each takeover reply as it is sent, because the simulated wires carry only ciphertext.
+size_t __real_message_promise_encode(const struct message_promise_job *jobs, size_t count,
+                                     struct buffer *out);
+size_t __wrap_message_promise_encode(const struct message_promise_job *jobs, size_t count,
+                                     struct buffer *out);
+size_t __wrap_message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out)
+{
+    const size_t written = __real_message_promise_encode(jobs, count, out);
+    for (size_t i = 0; stepping && i < written; i++)
+        sim_check_replied(stepping->sim, stepping, &jobs[i]);
+    return written;
+}
+
 void sim_node_step(struct sim_node *node, struct event *event)
 {
     struct sim *sim = node->sim;
@@ -248,7 +264,9 @@ void sim_node_step(struct sim_node *node, struct event *event)
     sim_trace_u64(sim, sim->now_ms << 16 | node->index << 8 | event->kind);
     if (event->kind == EVENT_DEADLINE)
         check_busy_loop(node);
+    stepping = node;
     core_step(node->core, event);
+    stepping = NULL;
     sim_check_stepped(sim, node);
     while (core_next_effect(node->core, &effect))
         perform(node, &effect);
