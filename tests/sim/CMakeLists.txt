@@ -3,7 +3,7 @@
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
 list(FILTER sim_sources EXCLUDE REGEX
-     "/(scenario_[^/]*|fast_crypto|fast_queries|random_runs|planted|planted_bugs|planted_votes|seeds|steps|fleet_cost)\\.c$")
+     "/(scenario_[^/]*|fast_crypto|fast_queries|random_runs|planted|planted_bugs|planted_runs|planted_votes|seeds|steps|fleet_cost)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
@@ -110,7 +110,7 @@ set(planted core_step envelope_verify_next table_add table_job_is_paused attempt
             voter_tick vote_recovery_is_done seals_find_floor vote_store_get ballot_box_add_votes
             voter_list_majority vote_store_load)
 list(TRANSFORM planted PREPEND "LINKER:--wrap=")
-add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted_votes.c)
+add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted_runs.c random/planted_votes.c)
 target_link_libraries(sim_planted PRIVATE random_runs)
 target_link_options(sim_planted PRIVATE ${planted})
 katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel 2)

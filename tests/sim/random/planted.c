@@ -29,22 +29,25 @@ static void record_failure(void *context, uint64_t seed, const struct sim_world_
 }
 
 // Returns whether the seed also fails without a planted bug, in which case its failure proves nothing.
-static bool fails_without_bug(uint64_t seed, enum sim_campaign campaign)
+static bool fails_without_bug(uint64_t seed, const struct plant *plant)
 {
+    const enum sim_campaign campaign = sim_rule_campaign(plant->found_by);
     static uint64_t known[SIM_CAMPAIGN_VOTING + 1]
                          [64]; // seeds known to pass; the same few seeds find most bugs
     uint64_t *passing = &known[campaign][seed % COUNT_OF(known[0])];
     struct finding finding = {0};
     uint64_t failed;
-    if (*passing == seed)
+    if (*passing == seed && !plant->run)
         return false;
     plants_choose(NULL);
-    seed_batch_run(&(struct seed_batch){.first = seed, .count = 1, .parallel = 1, .campaign = campaign},
-                   record_failure, &finding, &failed);
+    seed_batch_run(
+        &(struct seed_batch){
+            .first = seed, .count = 1, .parallel = 1, .campaign = campaign, .run = plant->run},
+        record_failure, &finding, &failed);
     if (failed)
         printf("planted: seed %llu FAILS WITHOUT A PLANTED BUG: %s\n", (unsigned long long)seed,
                finding.failure);
-    else
+    else if (!plant->run)
         *passing = seed;
     return failed > 0;
 }
@@ -59,7 +62,8 @@ static uint64_t search(const struct plant *plant, struct seed_batch batch, struc
 {
     uint64_t done = 0, failed, end = batch.first + batch.count;
     batch.campaign = sim_rule_campaign(plant->found_by);
-    if (batch.campaign == SIM_CAMPAIGN_RANDOM)
+    batch.run = plant->run;
+    if (batch.campaign == SIM_CAMPAIGN_RANDOM && !plant->run)
         batch.accepts = plant->found_by ? sim_world_is_network_run : is_mixed_run;
     do {
         finding->seed = 0;
@@ -84,7 +88,7 @@ static bool is_found(const struct plant *plant, const struct seed_batch *batch)
     else
         printf("planted: rule %u: %s (%s): NOT FOUND in %llu seeds, %.1f s\n", plant->rule, plant->what,
                plant->name, (unsigned long long)done, seconds);
-    return failed && !fails_without_bug(finding.seed, sim_rule_campaign(plant->found_by));
+    return failed && !fails_without_bug(finding.seed, plant);
 }
 
 int main(int argc, char **argv)

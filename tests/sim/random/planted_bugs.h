@@ -5,7 +5,7 @@
 #ifndef TESTS_SIM_RANDOM_PLANTED_BUGS_H
 #define TESTS_SIM_RANDOM_PLANTED_BUGS_H
 
-#include "tests/sim/invariants/sim_rule.h"
+#include "tests/sim/random/sim_world.h"
 
 enum {
     NOTHING,
@@ -74,7 +74,14 @@ struct plant {
     // If not 0, only this rule counts as finding the bug. This proves that the rule can fail.
     enum sim_rule found_by;
     uint64_t skipped_count; // seeds that --quick skips, because they did not find the bug when last tried
+    // For a bug that random runs rarely meet: the directed run to use instead. Otherwise NULL.
+    struct sim_world_result (*run)(uint64_t seed);
 };
+
+// planted_runs.c
+struct sim_world_result planted_run_calm_takeover(uint64_t seed);
+struct sim_world_result planted_run_restart_clone(uint64_t seed);
+struct sim_world_result planted_run_restart_holder(uint64_t seed);
 
 extern const struct plant plants[];
 extern const size_t plant_count;

@@ -1,5 +1,7 @@
 // random_check.c - the periodic and final invariant checks of a random run.
 #include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -50,6 +52,23 @@ static void check_members(struct random_run *world, enum sim_rule rule)
     }
 }
 
+// Checks that every member advertises the address that its machine has now. Peers can often manage without,
+// by replying to the source of a datagram.
+static void check_addresses(struct random_run *world, const struct sim_node *observer)
+{
+    struct sim *sim = world->sim;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_identity *identity = sim->nodes[i]->identity;
+        if (i == observer->index || !random_is_member(world, i))
+            continue;
+        const struct members_node *member = gossip_find(observer->core->fleet.gossip, &identity->id);
+        if (!sim_rule(sim, SIM_RULE_MEMBERS,
+                      member &&
+                          address_is_among(&identity->address, member->addresses, member->address_count)))
+            sim_fail(sim, "%s has an outdated address of %s", observer->identity->name, identity->name);
+    }
+}
+
 static const struct sim_node *first_member(const struct random_run *world)
 {
     size_t first = 0;
@@ -86,6 +105,10 @@ static void check_ranks(struct random_run *world, const struct sim_name *name)
         if (!job || !job->row)
             continue;
         owner_rank(&core->jobs, job, NULL, 0, &rank);
+        // sim_replicas_check() examines the nodes that this ranking names, so none may be missing.
+        if (!sim_rule(sim, SIM_RULE_OWNERS,
+                      rank.count == MIN_OF(count_members(world), (size_t)SIM_CHECK_REPLICA_COUNT)))
+            sim_fail(sim, "n%zu names %zu replicas of %s", i + 1, rank.count, name->full);
         if (is_first)
             first = rank;
         is_first = false;
@@ -237,6 +260,8 @@ void random_final_check(struct random_run *world)
     check_members(world, SIM_RULE_MEMBERS);
     if (!sim->failure[0])
         check_tables(world);
+    if (!sim->failure[0])
+        check_addresses(world, first_member(world));
     for (size_t i = 0; i < world->job_count && !sim->failure[0]; i++) {
         const struct sim_name *name = sim_jobs_find(sim, world->jobs[i].name);
         check_owners(world, name);

@@ -39,7 +39,8 @@ static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_LIMIT_S, CPU_LIMIT_S + 1});
     if (batch->campaign == SIM_CAMPAIGN_VOTING)
         fast_queries_enable();
-    struct sim_world_result result = batch->campaign == SIM_CAMPAIGN_CROSSINGS ? crossing_run(seed)
+    struct sim_world_result result = batch->run                                  ? batch->run(seed)
+                                     : batch->campaign == SIM_CAMPAIGN_CROSSINGS ? crossing_run(seed)
                                      : batch->campaign == SIM_CAMPAIGN_VOTING
                                          ? voting_run(seed)
                                          : sim_world_run(seed, batch->node_count);

@@ -7,13 +7,14 @@
 #include "tests/sim/random/sim_world.h"
 
 struct seed_batch {
-    uint64_t first, count;          // range of seeds
-    double seconds;                 // no run starts after this time, except the first
-    size_t parallel;                // maximum number of concurrent runs
-    size_t node_count;              // size of each fleet, or 0 if the seed decides
-    bool keep_going;                // continue after a failure
-    enum sim_campaign campaign;     // what the seeds generate
-    bool (*accepts)(uint64_t seed); // selects seeds from the range; NULL for all
+    uint64_t first, count;                         // range of seeds
+    double seconds;                                // no run starts after this time, except the first
+    size_t parallel;                               // maximum number of concurrent runs
+    size_t node_count;                             // size of each fleet, or 0 if the seed decides
+    bool keep_going;                               // continue after a failure
+    enum sim_campaign campaign;                    // what the seeds generate
+    bool (*accepts)(uint64_t seed);                // selects seeds from the range; NULL for all
+    struct sim_world_result (*run)(uint64_t seed); // replaces the campaign, unless NULL
 };
 
 // Callback for each finished run. Runs finish in any order.
