@@ -5,7 +5,7 @@ add_library(fuzz_replay OBJECT replay.c)
 target_compile_definitions(fuzz_replay PRIVATE _GNU_SOURCE)
 target_link_libraries(fuzz_replay PRIVATE io)
 # Mutations per corpus file, for the targets that are too slow for replay.c's default
-foreach(row inside=200 edits=0 runner=10 backup=10 import=30 http=100 logs=60 policy=200 program=100 stream_command=50
+foreach(row inside=200 edits=0 runner=10 dispatch=20 backup=10 import=30 http=100 logs=60 policy=200 program=100 stream_command=50
             tasks=50 upgrade=300 watcher=200)
     string(REPLACE "=" ";" row "mutations_${row}")
     set(${row})
@@ -32,7 +32,7 @@ add_library(fuzz_scratch OBJECT scratch.c)
 target_compile_definitions(fuzz_scratch PRIVATE _GNU_SOURCE)
 target_link_libraries(fuzz_scratch PUBLIC unit_support)
 target_link_options(fuzz_scratch PUBLIC LINKER:--wrap=fsync,--wrap=fdatasync)
-foreach(name backup http import logs masker policy program runner stream_command tasks watcher)
+foreach(name backup dispatch http import logs masker policy program runner stream_command tasks watcher)
     target_link_libraries(fuzz_${name} PRIVATE fuzz_scratch)
 endforeach()
 
@@ -53,10 +53,16 @@ target_link_options(runner_fixture PUBLIC LINKER:--wrap=account_find)
 add_library(fuzz_sender OBJECT script_sender.c)
 target_link_libraries(fuzz_sender PUBLIC fuzz_script)
 target_link_libraries(fuzz_runner PRIVATE fuzz_sender fuzz_script runner_fixture)
+target_link_libraries(fuzz_dispatch PRIVATE fuzz_sender fuzz_script runner_fixture)
+target_sources(fuzz_dispatch PRIVATE fake_machine.c)
 
 # Each target says why it replaces these functions.
 target_link_options(fuzz_edits PRIVATE
     LINKER:--wrap=sim_check_stepped,--wrap=sim_check_requested,--wrap=sim_check_denied,--wrap=sim_group_started)
+set(faked clock_now_ms clock_boottime_ns clock_wall_ms process_log kill fork clone execve run_limits_freeze
+          spawn_pool_add spawn_pool_prepare spawn_pool_submit spawn_pool_cancel spawn_pool_await spawn_pool_pop)
+list(TRANSFORM faked PREPEND "LINKER:--wrap=")
+target_link_options(fuzz_dispatch PRIVATE ${faked})
 target_link_options(fuzz_stream_command PRIVATE LINKER:--wrap=process_log)
 target_link_options(fuzz_upgrade PRIVATE LINKER:--wrap=file_close_fd)
 target_link_options(fuzz_backup PRIVATE LINKER:--wrap=crypto_pwhash)

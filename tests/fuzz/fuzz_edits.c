@@ -116,6 +116,8 @@ static void run_step(struct sim *sim, struct script *script)
         name_join_job(script->namespace_name, script->name, report.job);
         sim_node_step(node, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &report});
         break;
+    case SCRIPT_SEND:
+        break;
     default:
         submit(node, script);
     }

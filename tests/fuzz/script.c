@@ -24,6 +24,9 @@ static const ProtobufCFieldDescriptor ACTION_FIELDS[] = {SCRIPT_ACTION_FIELDS(AC
 static const ProtobufCMessageDescriptor DURATION = {.fields = ACTION_FIELDS, .n_fields = 1};
 static const ProtobufCMessageDescriptor START = {.fields = ACTION_FIELDS,
                                                  .n_fields = COUNT_OF(ACTION_FIELDS)};
+static const ProtobufCFieldDescriptor SEND_FIELDS[] = {SCRIPT_ACTION_FIELDS(ACTION_ROW)
+                                                           SCRIPT_SEND_FIELDS(ACTION_ROW)};
+static const ProtobufCMessageDescriptor SEND = {.fields = SEND_FIELDS, .n_fields = COUNT_OF(SEND_FIELDS)};
 
 const struct script_verb_row script_verbs[] = {
     [SCRIPT_DEFINE] = {"define", &katydid__definition__definition__descriptor, ENVELOPE_DEFINITION},
@@ -37,6 +40,7 @@ const struct script_verb_row script_verbs[] = {
     [SCRIPT_RESTART] = {"restart", &DURATION, 0},
     [SCRIPT_PARTITION] = {"partition", &DURATION, 0},
     [SCRIPT_START] = {"start", &START, 0},
+    [SCRIPT_SEND] = {"send", &SEND, 0},
 };
 
 // --- lines ---

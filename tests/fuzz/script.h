@@ -36,6 +36,7 @@ enum script_verb {
     SCRIPT_RESTART,
     SCRIPT_PARTITION,
     SCRIPT_START,
+    SCRIPT_SEND,
     SCRIPT_VERB_COUNT,
 };
 
@@ -57,11 +58,15 @@ extern const struct script_verb_row script_verbs[SCRIPT_VERB_COUNT];
     FIELD(retry)                                                                                             \
     FIELD(targeted)                                                                                          \
     FIELD(task) FIELD(task_count) FIELD(change) FIELD(clock_offset_ms) FIELD(zone_shift_ms) FIELD(position)
+// Further fields, only for `send` (fuzz_dispatch.c).
+#define SCRIPT_SEND_FIELDS(FIELD)                                                                            \
+    FIELD(kind) FIELD(run) FIELD(value) FIELD(offset) FIELD(flip) FIELD(cut) FIELD(descriptor)
 #define SCRIPT_ACTION_MEMBER(name) int64_t name;
 
 struct script_action {
     ProtobufCMessage base;
     SCRIPT_ACTION_FIELDS(SCRIPT_ACTION_MEMBER)
+    SCRIPT_SEND_FIELDS(SCRIPT_ACTION_MEMBER)
 };
 
 struct script {

@@ -99,6 +99,9 @@ static void add_word(uint64_t *random, size_t verb, struct buffer *out)
     } else if (choice == 3 && !draw(random, 2)) {
         add_one_of(random, "version= schedule_version= schedule_version= incarnation=", out);
         add_one_of(random, COUNTS, out);
+    } else if (verb == SCRIPT_SEND && !draw(random, 3)) {
+        buffer_add_format(out, "offset=%zu", draw(random, 1024));
+        buffer_add_format(out, ";flip=%zu", draw(random, 256));
     } else {
         add_assignment(random, message, out);
     }
@@ -109,7 +112,7 @@ static void add_line(uint64_t *random, struct buffer *out)
     const size_t verb = draw(random, 4) ? draw(random, SCRIPT_VERB_COUNT) : SCRIPT_DEFINE;
     buffer_add_format(out, "%s %zu ", script_verbs[verb].name, 1 + draw(random, SCRIPT_NODE_COUNT));
     add_one_of(random, JOBS, out);
-    if (verb == SCRIPT_ASK)
+    if (verb == SCRIPT_ASK || verb == SCRIPT_SEND)
         buffer_add_format(out, " kind=%zu", draw(random, 32));
     for (size_t count = draw(random, verb == SCRIPT_DEFINE ? 12 : 4); count; count--)
         add_word(random, verb, out);
