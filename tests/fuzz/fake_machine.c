@@ -10,9 +10,10 @@
 #include "tests/fuzz/script.h"
 #include "tests/unit/support/support_records.h"
 
-#define REPLACE(type, name, ...)                                                                             \
-    type __wrap_##name(__VA_ARGS__);                                                                         \
-    type __wrap_##name(__VA_ARGS__)
+// Declares a replacement and begins its definition.
+#define REPLACE(signature)                                                                                   \
+    signature;                                                                                               \
+    signature
 
 enum { UPTIME_MS = 1000 };
 
@@ -42,22 +43,22 @@ void fake_machine_advance(uint64_t by_ms)
     elapsed_ms += (uint32_t)MIN_OF(by_ms, (uint64_t)UINT32_MAX / SCRIPT_STEP_COUNT_MAX);
 }
 
-REPLACE(uint64_t, clock_now_ms, void)
+REPLACE(uint64_t __wrap_clock_now_ms(void))
 {
     return UPTIME_MS + (uint64_t)elapsed_ms;
 }
 
-REPLACE(uint64_t, clock_boottime_ns, void)
+REPLACE(uint64_t __wrap_clock_boottime_ns(void))
 {
     return __wrap_clock_now_ms() * 1000000;
 }
 
-REPLACE(int64_t, clock_wall_ms, void)
+REPLACE(int64_t __wrap_clock_wall_ms(void))
 {
     return SUPPORT_WALL_MS + elapsed_ms;
 }
 
-REPLACE(void, process_log, enum effect_level level, const char *format, ...)
+REPLACE(void __wrap_process_log(enum effect_level level, const char *format, ...))
 {
     (void)format;
     assert(level != EFFECT_ERROR); // only a fault of the machine is an error
@@ -65,7 +66,7 @@ REPLACE(void, process_log, enum effect_level level, const char *format, ...)
 
 // --- system calls ---
 
-REPLACE(int, kill, pid_t pid, int signal)
+REPLACE(int __wrap_kill(pid_t pid, int signal))
 {
     (void)signal;
     assert(pid == FAKE_MACHINE_NETWORK_PID ||
@@ -73,25 +74,25 @@ REPLACE(int, kill, pid_t pid, int signal)
     return 0;
 }
 
-REPLACE(pid_t, fork, void)
+REPLACE(pid_t __wrap_fork(void))
 {
     errno = EAGAIN;
     return -1;
 }
 
-REPLACE(int, clone, void)
+REPLACE(int __wrap_clone(void))
 {
     abort();
 }
 
-REPLACE(int, execve, void)
+REPLACE(int __wrap_execve(void))
 {
     abort();
 }
 
 // The real one searches /proc for the run's processes.
-REPLACE(void, run_limits_freeze, struct run_limits *limits, struct run_limits_shared *shared,
-        const struct descendants_family *family)
+REPLACE(void __wrap_run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
+                                      const struct descendants_family *family))
 {
     (void)limits;
     (void)shared;
@@ -109,21 +110,23 @@ static struct spawn_pool_item *add_item(const struct run_id *run, const struct s
     return &items[item_count++];
 }
 
-REPLACE(struct spawn_pool_item *, spawn_pool_prepare, struct spawn_pool *pool, const struct run_id *run,
-        const struct spawn_request *request, const struct spawn_pipes *pipes)
+REPLACE(struct spawn_pool_item *__wrap_spawn_pool_prepare(struct spawn_pool *pool, const struct run_id *run,
+                                                          const struct spawn_request *request,
+                                                          const struct spawn_pipes *pipes))
 {
     (void)pool;
     return add_item(run, request, pipes);
 }
 
-REPLACE(void, spawn_pool_submit, struct spawn_pool_item *item)
+REPLACE(void __wrap_spawn_pool_submit(struct spawn_pool_item *item))
 {
     assert(item->state == ITEM_PREPARED);
     item->state = ITEM_SUBMITTED;
 }
 
-REPLACE(struct spawn_pool_item *, spawn_pool_add, struct spawn_pool *pool, const struct run_id *run,
-        const struct spawn_request *request, const struct spawn_pipes *pipes)
+REPLACE(struct spawn_pool_item *__wrap_spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
+                                                      const struct spawn_request *request,
+                                                      const struct spawn_pipes *pipes))
 {
     struct spawn_pool_item *item = add_item(run, request, pipes);
     (void)pool;
@@ -131,18 +134,18 @@ REPLACE(struct spawn_pool_item *, spawn_pool_add, struct spawn_pool *pool, const
     return item;
 }
 
-REPLACE(void, spawn_pool_cancel, struct spawn_pool_item *item)
+REPLACE(void __wrap_spawn_pool_cancel(struct spawn_pool_item *item))
 {
     assert(item->state != ITEM_COLLECTED);
     item->is_executed = false;
 }
 
-REPLACE(void, spawn_pool_await, struct spawn_pool_item *item)
+REPLACE(void __wrap_spawn_pool_await(struct spawn_pool_item *item))
 {
     assert(item->state != ITEM_COLLECTED);
 }
 
-REPLACE(bool, spawn_pool_pop, struct spawn_pool *pool, struct spawn_pool_result *ret_done)
+REPLACE(bool __wrap_spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done))
 {
     (void)pool;
     for (int i = 0; i < item_count; i++) {
