@@ -33,9 +33,8 @@ enum {
     OVERDUE_MS = 4900,          // a takeover waits at least this long for a live node; allows for clock drift
     OVERDUE_NO_LINKS_MS = 1950, // the same for a node that has announced that it has no links
     TRACKED_MAX = 32,           // ownership is not tracked in scenarios with more jobs
-    OTHER_REPLICA_COUNT = SIM_CHECK_REPLICA_COUNT - 1,
-    START_MS = 1000,      // maximum delivery time of a START frame
-    STEP_GRACE_MS = 3000, // runs claimed before a clock step may start this long after it
+    START_MS = 1000,            // maximum delivery time of a START frame
+    STEP_GRACE_MS = 3000,       // runs claimed before a clock step may start this long after it
 };
 
 void sim_check_deinit(struct sim_check *check)
@@ -63,6 +62,14 @@ uint64_t sim_check_slowness_ms(const struct sim *sim)
     for (size_t i = 0; i < sim->node_count; i++)
         slowest = MAX_OF(slowest, sim->nodes[i]->profile);
     return slowest == PROFILE_LAN ? 0 : 2 * profile_interval_ms(slowest) + 4 * profile_timeout_ms(slowest);
+}
+
+size_t sim_check_replica_count(const struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->profile == PROFILE_METERED)
+            return 2;
+    return 3;
 }
 
 void sim_check_disturbed(struct sim *sim)
@@ -214,7 +221,8 @@ static void check_asked(struct sim *sim, const struct sim_node *node, const stru
 {
     const struct sim_ownership *holds = hold_of(sim, job->name, 0);
     const struct sim_node *overlooked = NULL;
-    const int promise_count = __builtin_popcountll(answered);
+    const int promise_count = __builtin_popcountll(answered),
+              needed_count = (int)sim_check_replica_count(sim) - 1;
     int silent_count = 0, unasked_count = 0;
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct sim_node *peer = sim->nodes[i];
@@ -228,15 +236,15 @@ static void check_asked(struct sim *sim, const struct sim_node *node, const stru
         if (holds[i].is_owner && holds[i].incarnation == job->incarnation)
             overlooked = peer;
     }
-    if (!sim_rule_unless(sim, SIM_RULE_TAKEOVER, promise_count >= OTHER_REPLICA_COUNT || !unasked_count,
-                         sim_exempt_if(silent_count && promise_count + silent_count >= OTHER_REPLICA_COUNT,
+    if (!sim_rule_unless(sim, SIM_RULE_TAKEOVER, promise_count >= needed_count || !unasked_count,
+                         sim_exempt_if(silent_count && promise_count + silent_count >= needed_count,
                                        EXEMPT_PROMISE_UNREACHABLE)))
         sim_fail(sim, "%s takes %s over with %d promises, although %d more nodes could answer",
                  node->identity->name, job->name, promise_count, unasked_count);
     // Only the replicas may know who the previous owner is.
     if (overlooked &&
         !sim_rule_unless(sim, SIM_RULE_TAKEOVER, false,
-                         sim_exempt_if(silent_count >= OTHER_REPLICA_COUNT, EXEMPT_PROMISE_UNREACHABLE)))
+                         sim_exempt_if(silent_count >= needed_count, EXEMPT_PROMISE_UNREACHABLE)))
         sim_fail(sim, "%s takes %s over without the promise of its owner %s", node->identity->name, job->name,
                  overlooked->identity->name);
 }

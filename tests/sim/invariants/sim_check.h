@@ -27,8 +27,6 @@ struct sim;
 struct sim_node;
 struct sim_run;
 
-enum { SIM_CHECK_REPLICA_COUNT = 3 }; // nodes that must store a job's history, including its owner
-
 struct sim_start { // a run that was started
     struct hash occurrence;
     struct hash definition;
@@ -124,6 +122,8 @@ void sim_check_jobs_died(struct sim *sim, struct sim_node *node);
 // Returns how much longer than lan nodes this fleet may take to notice a fault or its end: two probe
 // intervals and four timeouts of its slowest profile, or 0 if all nodes are lan.
 uint64_t sim_check_slowness_ms(const struct sim *sim);
+// Returns how many nodes must store a job's history, with its owner: 3, or 2 if the third may be metered.
+size_t sim_check_replica_count(const struct sim *sim);
 // Returns the job's most recent start on any node, or NULL.
 const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name);
 const struct sim_start *sim_check_find_start(const struct sim *sim, const struct run_id *run);

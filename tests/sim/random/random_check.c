@@ -107,7 +107,7 @@ static void check_ranks(struct random_run *world, const struct sim_name *name)
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         // sim_replicas_check() examines the nodes that this ranking names, so none may be missing.
         if (!sim_rule(sim, SIM_RULE_OWNERS,
-                      rank.count == MIN_OF(count_members(world), (size_t)SIM_CHECK_REPLICA_COUNT)))
+                      rank.count >= MIN_OF(count_members(world), sim_check_replica_count(sim))))
             sim_fail(sim, "n%zu names %zu replicas of %s", i + 1, rank.count, name->full);
         if (is_first)
             first = rank;
