@@ -22,7 +22,6 @@
 #include "tests/sim/invariants/sim_connectivity.h"
 #include "tests/sim/invariants/sim_propagation.h"
 
-struct message_promise_job;
 struct sim;
 struct sim_node;
 struct sim_run;
@@ -102,10 +101,7 @@ void sim_check_restored(struct sim *sim, const struct sim_node *node);
 // Records that `copy` has a clone of the disk of `of`, and so inherits its promises.
 void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of);
 void sim_check_stepped(struct sim *sim, struct sim_node *node);
-// Records the reply that `node` sends to a takeover request.
-void sim_check_replied(struct sim *sim, const struct sim_node *node, const struct message_promise_job *reply);
 void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *start);
-void sim_check_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job);
 void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied);
 void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_run *run,
                        const struct ledger_occurrence *occurrence);

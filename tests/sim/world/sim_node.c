@@ -2,6 +2,7 @@
 
 #include "proto/peer/message.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/invariants/sim_ownership.h"
 #include "tests/sim/world/sim_client.h"
 #include "tests/sim/world/sim_net.h"
 
@@ -247,7 +248,7 @@ size_t __wrap_message_promise_encode(const struct message_promise_job *jobs, siz
 {
     const size_t written = __real_message_promise_encode(jobs, count, out);
     for (size_t i = 0; stepping && i < written; i++)
-        sim_check_replied(stepping->sim, stepping, &jobs[i]);
+        sim_ownership_replied(stepping->sim, stepping, &jobs[i]);
     return written;
 }
 
