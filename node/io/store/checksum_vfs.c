@@ -12,7 +12,6 @@ enum { // from SQLite's file format
     SCHEMA_FORMAT_AT = 44,
     ENCODING_AT = 56,
     FILE_HEADER_SIZE = 100,
-    PAGE_SIZE_MIN = 512,
     WAL_HEADER_SIZE = 32,
     WAL_FRAME_HEADER_SIZE = 24,
     WAL_FRAME_SIZE = WAL_FRAME_HEADER_SIZE + DATABASE_PAGE_SIZE,
@@ -75,19 +74,38 @@ static void restore_constants(uint8_t header[FILE_HEADER_SIZE])
     memcpy(header + ENCODING_AT, ENCODING, sizeof ENCODING);
 }
 
+// Reads a page or a part of one, and verifies all of it. SQLite 3.46.1 reads only the used part of an
+// overflow page, whatever the VFS announces; 3.40.1 reads whole pages.
+static int read_verified(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
+{
+    uint8_t page[DATABASE_PAGE_SIZE];
+    const sqlite3_int64 skipped = offset % DATABASE_PAGE_SIZE;
+    if (skipped + size > DATABASE_PAGE_SIZE) // the page size in the header is damaged
+        return SQLITE_CORRUPT;
+    const int result = FORWARD(file, xRead, page, sizeof page, offset - skipped);
+    if (result != SQLITE_OK && result != SQLITE_IOERR_SHORT_READ)
+        return SQLITE_CORRUPT;
+    memcpy(out, page + skipped, (size_t)size);
+    // SQLite reads beyond the end of the file when it adds a table. repair.c notices a truncated file.
+    if (result == SQLITE_IOERR_SHORT_READ)
+        return result;
+    return block_checksum_is_valid(page, sizeof page, (uint64_t)(offset / DATABASE_PAGE_SIZE))
+               ? SQLITE_OK
+               : SQLITE_CORRUPT;
+}
+
 static int on_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
 {
     if (checked(file)->kind == KIND_WAL)
         return read_wal(file, out, size, offset);
+    if (checked(file)->kind == KIND_DATABASE && offset + size > FILE_HEADER_SIZE)
+        return read_verified(file, out, size, offset);
     const int result = FORWARD(file, xRead, out, size, offset);
     if (result != SQLITE_OK && result != SQLITE_IOERR_SHORT_READ)
         return SQLITE_CORRUPT;
     if (checked(file)->kind == KIND_OLD_DATABASE && offset == 0 && size >= FILE_HEADER_SIZE)
         restore_constants(out);
-    // SQLite reads beyond the end of the file when it adds a table. repair.c notices a truncated file.
-    if (result == SQLITE_IOERR_SHORT_READ || checked(file)->kind != KIND_DATABASE || size < PAGE_SIZE_MIN)
-        return result;
-    return block_checksum_is_valid(out, (size_t)size, (uint64_t)(offset / size)) ? SQLITE_OK : SQLITE_CORRUPT;
+    return result;
 }
 
 static int on_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
@@ -153,7 +171,7 @@ static int on_sector_size(sqlite3_file *file)
     return checked(file)->real->pMethods->xSectorSize(checked(file)->real);
 }
 
-// Withholds SQLITE_IOCAP_SUBPAGE_READ, among others: it would let SQLite read parts of a page.
+// Withholds the capabilities with which SQLite would bypass its page cache or its journal.
 static int on_characteristics(sqlite3_file *file)
 {
     return checked(file)->real->pMethods->xDeviceCharacteristics(checked(file)->real) &
