@@ -22,6 +22,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
+#include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
@@ -146,11 +147,8 @@ static void write_missed(struct api *api, struct job *job, const struct history_
                                                                                      : history_time_ms(task),
                                      .count = 1,
                                      .status = LEDGER_MISSED,
-                                     .reason = REASON_CONST(EXPIRED_WHILE_OFFLINE),
-                                     .at_ms = api->self->wall_ms};
-    outcomes_add_skip(api->jobs, job, &skip);
-    subscriptions_skip(&api->answers->watch, job, &skip);
-    ledger_writer_write_skip(api->ledger, &skip);
+                                     .reason = REASON_CONST(EXPIRED_WHILE_OFFLINE)};
+    skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = true});
 }
 
 // Returns true if the row records a run that expired while all its nodes were offline (api_unstarted_runs.c),

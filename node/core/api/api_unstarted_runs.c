@@ -23,6 +23,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
+#include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -210,11 +211,8 @@ static void write_unstarted(struct api *api, struct job *job, const struct expir
                                      .status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = is_paused      ? job->suspension->reason
                                                : were_offline ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
-                                                              : REASON_CONST(VERSION_UNUSABLE),
-                                     .at_ms = api->self->wall_ms};
-    outcomes_add_skip(api->jobs, job, &skip);
-    subscriptions_skip(&api->answers->watch, job, &skip);
-    ledger_writer_write_skip(api->ledger, &skip);
+                                                              : REASON_CONST(VERSION_UNUSABLE)};
+    skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = true});
 }
 
 bool api_unstarted_done(struct api *api, struct answer *answer)

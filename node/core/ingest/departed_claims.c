@@ -12,6 +12,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
+#include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
@@ -147,10 +148,8 @@ static void close_claim(struct ingest *ingest, const struct history_item *due,
                                      .last_due_ms = due->key.due_ms,
                                      .count = 1,
                                      .status = LEDGER_LOST,
-                                     .reason = reason.packed,
-                                     .at_ms = ingest->self->wall_ms};
-    ledger_writer_write_skip(ingest->ledger, &skip);
-    subscriptions_skip(&ingest->answers->watch, jobs_find(ingest->jobs, due->job), &skip);
+                                     .reason = reason.packed};
+    skip_write(ingest->runs, NULL, skip, (struct skip_options){0});
 }
 
 static void check_claim(struct ingest *ingest, const struct departed_claim *claim,

@@ -19,6 +19,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/run/skip_writer.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
@@ -409,13 +410,9 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
 
 static void write_skip(struct ingest *ingest, const struct item_view *view, const struct ledger_skip *skip)
 {
-    struct job *job = jobs_find(ingest->jobs, view->job.name), stand_in = view->job;
-    stand_in.row = NULL; // an earlier incarnation has no health
-    ledger_writer_apply_skip(ingest->jobs, job && job->incarnation == view->job.incarnation ? job : &stand_in,
-                             skip);
-    ledger_writer_write_skip(ingest->ledger, skip);
-    subscriptions_skip(&ingest->answers->watch, job, skip);
-    attempts_deinit(&stand_in.attempts);
+    struct job *job = jobs_find(ingest->jobs, view->job.name);
+    skip_write(ingest->runs, job && job->incarnation == view->job.incarnation ? job : NULL, *skip,
+               (struct skip_options){0});
 }
 
 static void close_claim(struct ingest *ingest, const struct item_view *view, const struct history_item *due,
@@ -430,8 +427,7 @@ static void close_claim(struct ingest *ingest, const struct item_view *view, con
                                      .last_due_ms = due->key.due_ms,
                                      .count = 1,
                                      .status = state == CLAIM_LOST ? LEDGER_LOST : LEDGER_MISSED,
-                                     .reason = reason.packed,
-                                     .at_ms = ingest->self->wall_ms};
+                                     .reason = reason.packed};
     write_skip(ingest, view, &skip);
 }
 
@@ -499,8 +495,7 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
                                .target = jobs_target(ingest->jobs, &view->job)};
     struct ledger_skip skip = {.status = LEDGER_MISSED,
                                .reason = item->is_deleted ? REASON_CONST(NO_NODE_BEFORE_DELETION)
-                                                          : REASON_CONST(NO_NODE_BEFORE_CHANGE),
-                               .at_ms = ingest->self->wall_ms};
+                                                          : REASON_CONST(NO_NODE_BEFORE_CHANGE)};
     struct reason unsearched = {0};
     int64_t start_ms;
     if (!due || !due_next(due, item->decided_ms[trigger], &key.due_ms) || key.due_ms > item->until_ms)
@@ -569,7 +564,6 @@ static void settle_causes(struct ingest *ingest, const struct item_view *view)
         skip.root = cause->root;
         skip.triggered_ms = cause->at_ms;
         skip.count = 1;
-        skip.at_ms = ingest->self->wall_ms;
         write_skip(ingest, view, &skip);
         cause->is_settled = true;
     }

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_JOB_BLACKOUT_STATE_H
 #define NODE_CORE_JOB_BLACKOUT_STATE_H
 
+#include "node/core/job/schedule_cursor.h"
 #include "proto/base/base.h"
 #include "proto/reason/reason.h"
 
@@ -21,10 +22,8 @@ struct blackout {       // blackout state of one non-calendar trigger
     // Why the latest events are being skipped. Consecutive events skipped for this reason are recorded
     // together (scheduler/blackout_skip.c).
     const char *reason;
-    int64_t first_ms, last_ms, write_ms;
-    // Number of consecutive events skipped for `reason`, and how many of them are already recorded in the
-    // ledger
-    uint64_t count, written;
+    struct skip_range range;
+    int64_t write_ms; // wall time at which the range is written next
 };
 
 // Compiles the job's blackouts and bounds. Returns 0, DUE_REFUSED with `ret_error` set, or DUE_NO_CALENDAR if

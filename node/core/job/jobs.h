@@ -35,12 +35,7 @@ struct features;
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
-    // Wall time of the first of the consecutive dropped events that are recorded together
-    // (sources/custom_events.h)
-    int64_t first_ms;
-    // Wall time of the last dropped event; if it is after the trigger's cursor, no skip record covers it yet
-    int64_t last_ms;
-    uint64_t count;       // number of events dropped since first_ms
+    struct skip_range range;
     uint64_t throttle_ms; // the trigger's settings at the last drop; an edit may have replaced them since
     uint32_t rate;
 };
@@ -118,9 +113,7 @@ struct job_suspension {        // state of a suspended job (scheduler/suspension
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
     int64_t since_ms; // wall time at which this node noticed the suspension
     int64_t write_ms; // wall time at which the next skip record is written
-    // Per trigger: first due time of the skip record written for this suspension, or 0 if none
-    int64_t range_ms[LIMIT_TRIGGER_COUNT_MAX];
-    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: skipped due times already counted in metrics
+    struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX]; // by trigger
 };
 
 enum { JOBS_QUERIED_MAX = BOUND(16, 4) };

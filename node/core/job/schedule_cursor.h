@@ -40,4 +40,9 @@ void cursor_mark_written(struct cursor *cursor); // call after queueing a write 
 void cursor_mark_loaded(struct cursor *cursor);  // call after the position was restored from disk
 void cursor_note_loaded_skip(struct cursor *cursor, int64_t start_ms); // call for each skip record loaded
 
+struct skip_range { // consecutive runs of one trigger that did not happen, and share a growing skip record
+    int64_t first_ms, last_ms; // Unix times at which they were due
+    uint64_t count, written_count;
+};
+
 #endif

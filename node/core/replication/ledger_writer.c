@@ -92,7 +92,6 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
 void ledger_writer_write_skip(struct ledger *ledger, const struct ledger_skip *skip)
 {
     assert(skip->count > 0 && skip->status != LEDGER_OPEN && skip->status != LEDGER_OK);
-    *metrics_outcome(&ledger->self->metrics, skip->status, skip->reason) += skip->count;
     struct ledger_skip *kept =
         APPEND(ledger->writer.skips, ledger->writer.skip_count, ledger->writer.skip_capacity);
     *kept = *skip;

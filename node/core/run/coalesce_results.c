@@ -191,7 +191,7 @@ static void send_skip(struct runs *runs, const struct ledger_skip *skip)
 void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t step_ms)
 {
     struct coalesce *held = &runs->held;
-    assert(skip->count == 1);
+    assert(skip->count == 1 || !step_ms);
     if (!step_ms || completions_is_awaited(runs->sources, skip->occurrence.job, skip->status)) {
         ledger_writer_write_skip(runs->ledger, skip);
         return;

@@ -13,31 +13,16 @@
 
 static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct blackout *blackout = state->blackout;
-    assert(blackout->written < blackout->count && blackout->first_ms <= blackout->last_ms);
-    const struct attempts_key key = schedule_key(schedule, job, state, blackout->first_ms);
-    struct ledger_skip skip = {
-        .occurrence = jobs_occurrence(job, &key),
-        .last_due_ms = MAX_OF(blackout->last_ms, blackout->first_ms + (int64_t)blackout->count - 1),
-        .count = blackout->count,
-        .status = LEDGER_SKIPPED,
-        .reason = blackout->reason,
-        .at_ms = schedule->self->wall_ms};
-    ledger_writer_write_skip(schedule->ledger, &skip);
-    // The skip record is rewritten as more events are skipped, and each write adds its full count to the
-    // metrics. Subtract the events that were already counted.
-    *metrics_outcome(&schedule->self->metrics, skip.status, skip.reason) -= blackout->written;
-    subscriptions_skip(&schedule->answers->watch, job, &skip);
-    blackout->written = blackout->count;
-    cursor_merge(&state->cursor, blackout->last_ms);
+    const struct ledger_skip skip = {.status = LEDGER_SKIPPED, .reason = state->blackout->reason};
+    schedule_write_range(schedule, job, state, &state->blackout->range, &skip);
 }
 
 static void end_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     struct blackout *blackout = state->blackout;
-    if (blackout->written < blackout->count && job->ownership.role == OWNER_STATE_OWNER)
+    if (blackout->range.written_count < blackout->range.count && job->ownership.role == OWNER_STATE_OWNER)
         write_range(schedule, job, state);
-    blackout->count = blackout->written = 0;
+    blackout->range = (struct skip_range){0};
 }
 
 bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
@@ -47,30 +32,31 @@ bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t tr
         return false;
     struct trigger_state *state = &job->triggers[trigger];
     struct blackout *blackout = state->blackout;
-    if (at_ms <= state->cursor.decided_ms || (blackout->count && at_ms <= blackout->last_ms))
+    if (at_ms <= state->cursor.decided_ms || (blackout->range.count && at_ms <= blackout->range.last_ms))
         return true;
-    if (blackout->count && blackout->reason != reason)
+    if (blackout->range.count && blackout->reason != reason)
         end_range(schedule, job, state);
-    if (!blackout->count) {
-        blackout->first_ms = at_ms;
+    if (!blackout->range.count) {
+        blackout->range.first_ms = at_ms;
         blackout->write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS;
     }
     blackout->reason = reason;
-    blackout->last_ms = at_ms;
-    blackout->count++;
+    blackout->range.last_ms = at_ms;
+    blackout->range.count++;
     return true;
 }
 
 static void update_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     struct blackout *blackout = state->blackout;
-    if (!blackout->count)
+    if (!blackout->range.count)
         return;
     if (job->ownership.role != OWNER_STATE_OWNER ||
         due_limit(blackout->limits, schedule->self->wall_ms) != blackout->reason) {
         end_range(schedule, job, state);
-    } else if (schedule->self->wall_ms >= blackout->write_ms && blackout->written < blackout->count) {
-        blackout->write_ms = suspension_next_write_ms(blackout->first_ms, schedule->self->wall_ms);
+    } else if (schedule->self->wall_ms >= blackout->write_ms &&
+               blackout->range.written_count < blackout->range.count) {
+        blackout->write_ms = suspension_next_write_ms(blackout->range.first_ms, schedule->self->wall_ms);
         write_range(schedule, job, state);
     }
 }

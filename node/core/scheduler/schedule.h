@@ -28,6 +28,7 @@ struct jobs_pending;
 struct trigger_state;
 struct queue_entry;
 struct run;
+struct skip_range;
 
 enum {
     SCHEDULE_AHEAD_MS = 2000, // a claim is written this long before its due time
@@ -163,6 +164,10 @@ uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct 
 // schedule_skip_until(), it leaves the trigger's cursor unchanged.
 void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
                          int64_t last_ms, const struct ledger_skip *fields);
+// Writes the skip record of a growing range, which replaces the previous one, and moves the trigger's cursor
+// to its end.
+void schedule_write_range(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                          struct skip_range *range, const struct ledger_skip *fields);
 // Records that one due time ended without a run, with this status and reason. The record may be delayed
 // briefly and merged with those of adjacent due times (run/coalesce_results.h).
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,

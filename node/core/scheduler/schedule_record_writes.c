@@ -7,6 +7,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
+#include "node/core/run/skip_writer.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -91,12 +92,6 @@ struct attempts_key schedule_key(const struct schedule *schedule, const struct j
                                  .due_ms = due_ms};
 }
 
-// Returns true for the statuses that peers accept in a skip record (proto/record/ledger_records.h).
-static bool is_skip_status(enum ledger_status status)
-{
-    return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;
-}
-
 // Returns the trigger time to store in a skip record. A claimed run already has that time in its claim.
 static int64_t skip_triggered_ms(const struct schedule *schedule, const struct job *job,
                                  const struct attempts_key *key)
@@ -107,20 +102,36 @@ static int64_t skip_triggered_ms(const struct schedule *schedule, const struct j
     return cause_recorded_ms(schedule->sources, key, cause_triggered_ms(schedule->sources, job, key));
 }
 
-void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
-                         int64_t last_ms, const struct ledger_skip *fields)
+static struct ledger_skip skip_of(const struct schedule *schedule, const struct job *job,
+                                  const struct attempts_key *first, int64_t last_ms,
+                                  const struct ledger_skip *fields)
 {
-    assert(is_skip_status(fields->status) && last_ms >= first->due_ms);
     struct ledger_skip record = *fields;
     record.occurrence = jobs_occurrence(job, first);
     if (ledger_root_is_zero(&record.root))
         record.root = cause_root(schedule->sources, job, first);
     record.last_due_ms = last_ms;
     record.triggered_ms = skip_triggered_ms(schedule, job, first);
-    record.at_ms = schedule->self->wall_ms;
-    ledger_writer_apply_skip(schedule->jobs, job, &record);
-    subscriptions_skip(&schedule->answers->watch, job, &record);
-    ledger_writer_write_skip(schedule->ledger, &record);
+    return record;
+}
+
+void schedule_write_skip(struct schedule *schedule, struct job *job, const struct attempts_key *first,
+                         int64_t last_ms, const struct ledger_skip *fields)
+{
+    skip_write(schedule->runs, job, skip_of(schedule, job, first, last_ms, fields), (struct skip_options){0});
+}
+
+void schedule_write_range(struct schedule *schedule, struct job *job, struct trigger_state *state,
+                          struct skip_range *range, const struct ledger_skip *fields)
+{
+    const struct attempts_key first = schedule_key(schedule, job, state, range->first_ms);
+    // The format of a skip record needs a millisecond for each run that it counts
+    const int64_t last_ms = MAX_OF(range->last_ms, range->first_ms + (int64_t)range->count - 1);
+    struct ledger_skip record = skip_of(schedule, job, &first, last_ms, fields);
+    record.count = range->count;
+    skip_write(schedule->runs, job, record, (struct skip_options){.replaced_count = range->written_count});
+    range->written_count = range->count;
+    cursor_merge(&state->cursor, range->last_ms);
 }
 
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
@@ -179,27 +190,19 @@ static bool drops_files(const struct schedule *schedule, const struct job *job,
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                         uint64_t step_ms, const struct ledger_skip *fields)
 {
-    assert(is_skip_status(fields->status));
     if (job->ownership.is_executor && !job->ranking.records_skips) {
         close_dispatched(schedule, job, key, fields);
         return;
     }
     if (drops_files(schedule, job, key, fields))
         schedule_settle_files(schedule, &key->cause, true, false);
-    struct ledger_skip record = *fields;
-    record.occurrence = jobs_occurrence(job, key);
-    record.root = cause_root(schedule->sources, job, key);
-    record.last_due_ms = key->due_ms;
-    record.triggered_ms = skip_triggered_ms(schedule, job, key);
-    record.at_ms = schedule->self->wall_ms;
+    struct ledger_skip record = skip_of(schedule, job, key, key->due_ms, fields);
     record.count = 1;
     // A range has no single cause. Throttled events may be very many, and another event has run in their
     // place.
     if (!step_ms && reason_code(record.reason) != REASON_EVENT_THROTTLED)
         record.cause_record = cause_find_record(schedule->sources, key);
-    ledger_writer_apply_skip(schedule->jobs, job, &record);
-    subscriptions_skip(&schedule->answers->watch, job, &record);
-    coalesce_skip(schedule->runs, &record, step_ms);
+    skip_write(schedule->runs, job, record, (struct skip_options){.step_ms = step_ms});
 }
 
 void schedule_close(struct schedule *schedule, struct job *job, const struct attempts_key *key,

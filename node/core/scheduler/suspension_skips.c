@@ -118,13 +118,14 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
 static void settle(struct schedule *schedule, struct job *job, struct trigger_state *state, int64_t until_ms)
 {
     const struct ledger_skip skip = {.status = job->suspension->status, .reason = job->suspension->reason};
-    int64_t *range_ms = &job->suspension->range_ms[state->trigger], first_ms;
+    struct skip_range *range = &job->suspension->ranges[state->trigger];
+    int64_t first_ms;
     if (!state->compiled)
         return;
     // Before the first skip record of a suspension, record any unhandled due times from before the suspension
     // as missed. A pause applies to every node, so its due times are not left open. If a node did not know of
     // the pause and ran one, that result outranks the skip record.
-    if (!*range_ms) {
+    if (!range->count) {
         const int64_t before_ms = MIN_OF(job->suspension->from_ms, until_ms);
         const bool is_paused = reason_code(skip.reason) == REASON_PAUSED && job->suspension->from_ms;
         open_hold_due_times(schedule->jobs, job, state, is_paused ? before_ms : until_ms);
@@ -132,17 +133,11 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     }
     if (!due_next(state->compiled, state->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
-    if (!*range_ms)
-        *range_ms = first_ms;
-    // The new skip record replaces the previous one and must cover the whole suspension, so rewind the
-    // trigger to just before its first suspended due time.
-    cursor_reset(&state->cursor, *range_ms - 1);
-    uint64_t *counter = metrics_outcome(&schedule->self->metrics, skip.status, skip.reason),
-             before = *counter;
-    (void)schedule_skip_until(schedule, job, state, until_ms, &skip);
-    uint64_t *counted = &job->suspension->counted[state->trigger];
-    *counter -= MIN_OF(*counter - before, *counted);
-    *counted += *counter - before;
+    if (!range->count || first_ms < range->first_ms) // the clock may have been set back
+        *range = (struct skip_range){.first_ms = first_ms};
+    range->count =
+        due_count_between(state->compiled, range->first_ms - 1, until_ms, UINT32_MAX, &range->last_ms);
+    schedule_write_range(schedule, job, state, range, &skip);
 }
 
 void suspension_flush(struct schedule *schedule, struct job *job)

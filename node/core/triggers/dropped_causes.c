@@ -15,12 +15,12 @@
 
 int64_t dropped_until_ms(const struct trigger_state *state)
 {
-    return MAX_OF(state->drops.last_ms, state->cursor.decided_ms);
+    return MAX_OF(state->drops.range.last_ms, state->cursor.decided_ms);
 }
 
 bool dropped_is_unwritten(const struct trigger_state *state)
 {
-    return state->drops.count && state->drops.last_ms > state->cursor.decided_ms;
+    return state->drops.range.count && state->drops.range.last_ms > state->cursor.decided_ms;
 }
 
 static void write_skip(struct schedule *schedule, struct job *job, const struct attempts_key key,
@@ -37,12 +37,9 @@ static void write_range(struct schedule *schedule, struct job *job, uint16_t tri
     const bool is_throttled = state->drops.throttle_ms && !state->warning;
     const struct reason reason = is_throttled ? reason_make(REASON_EVENT_THROTTLED, state->drops.throttle_ms)
                                               : reason_make(REASON_RATE_EXPIRED, state->drops.rate);
-    const struct ledger_skip skip = {.count = state->drops.count,
-                                     .status = is_throttled ? LEDGER_SKIPPED : LEDGER_MISSED,
+    const struct ledger_skip skip = {.status = is_throttled ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = reason.packed};
-    write_skip(schedule, job, schedule_key(schedule, job, state, state->drops.first_ms), state->drops.last_ms,
-               &skip);
-    cursor_merge(&state->cursor, state->drops.last_ms);
+    schedule_write_range(schedule, job, state, &state->drops.range, &skip);
     state->drops.reported_ms = schedule->self->now_ms;
 }
 
@@ -55,15 +52,15 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
-    if (!state->drops.count || at_ms - state->drops.last_ms > gap_ms ||
-        at_ms - state->drops.first_ms > DROPPED_RANGE_MS) {
+    if (!state->drops.range.count || at_ms - state->drops.range.last_ms > gap_ms ||
+        at_ms - state->drops.range.first_ms > DROPPED_RANGE_MS) {
         if (dropped_is_unwritten(state))
             write_range(schedule, job, trigger);
         // `reported_ms` becomes 0, so that the record of the new range is written immediately
-        state->drops = (struct trigger_drops){.first_ms = at_ms};
+        state->drops = (struct trigger_drops){.range.first_ms = at_ms};
     }
-    state->drops.count++;
-    state->drops.last_ms = at_ms;
+    state->drops.range.count++;
+    state->drops.range.last_ms = at_ms;
     state->drops.throttle_ms = throttle_ms;
     state->drops.rate = rate;
 }
