@@ -20,7 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FULL_DISK_WAIT_MS = 15000 };
+enum {
+    FULL_DISK_WAIT_MS = 15000,
+    SUMMARY_COUNT_MAX = 1024, // per query; a summary that is overlooked is merely written again
+};
 
 typedef void api_continue(struct api *api, struct answer *answer);
 
@@ -89,6 +92,13 @@ static bool matches_request(const struct answer *answer, const struct event_row 
     return answer->kind != CONTROL_WAIT || hash_equal(&answer->cause, &occurrence->cause);
 }
 
+static void add_summary(struct answer *answer, const struct event_row *row)
+{
+    if (answer->on_done && answer->summary_count < SUMMARY_COUNT_MAX)
+        *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) =
+            (struct answer_summary){*row_occurrence(row), row_status(row)};
+}
+
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
 {
     struct answer *answer = answer_find(api->answers, query);
@@ -116,7 +126,7 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
     else if (row->kind == EVENT_ROW_LOG_ENTRY)
         api_why_row(answer, row);
     else if (row_is_summary(row))
-        api_summaries_row(api, answer, row);
+        add_summary(answer, row);
     else if (answer->page && row_occurrence(row))
         history_page_row(answer->page, row, source);
     else
@@ -155,12 +165,12 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
 static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
-    if (settlement_on_reply(api->ingest, answer) || departed_on_reply(api->ingest, answer) ||
-        api_summaries_done(api, answer) || api_missed_done(api, answer) || api_unstarted_done(api, answer))
+    if (answer->on_done) {
+        answer->on_done(answer->context, answer);
+        answer_end(api->answers, answer);
         return;
-    if (api->ingest->retired.client && answer->client == api->ingest->retired.client)
-        retired_on_reply(api->ingest, answer);
-    else if (answer->counter)
+    }
+    if (answer->counter)
         run_counter_on_rows(api, answer);
     else if (KINDS[answer->kind].finish)
         KINDS[answer->kind].finish(api, answer);

@@ -214,20 +214,15 @@ const struct job *api_find_with_offline(const struct api *api, const struct answ
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
 // Writes the summaries of per-node runs (api_summaries.c). The tick starts a query when its deadline, a
-// monotonic time, has come. The other two get the summaries that a query finds, and its end;
-// api_summaries_done() returns false if the answer is not its own.
+// monotonic time, has come.
 void api_summaries_tick(struct api *api);
 uint64_t api_summaries_deadline_ms(const struct api *api);
-void api_summaries_row(struct api *api, const struct answer *answer, const struct event_row *row);
-bool api_summaries_done(struct api *api, struct answer *answer);
 
 // Records the tasks that this node missed while it was offline (api_missed_tasks.c). Call the tick once per
-// second. api_missed_done() gets the end of a query, and returns false if the answer is not its own.
+// second.
 void api_missed_tick(struct api *api);
-bool api_missed_done(struct api *api, struct answer *answer);
 // The same for expired events and run requests that no node has started (api_unstarted_runs.c).
 void api_unstarted_tick(struct api *api);
-bool api_unstarted_done(struct api *api, struct answer *answer);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

@@ -19,7 +19,7 @@
 #include "node/core/job/node_sample.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/skip_writer.h"
@@ -31,7 +31,7 @@
 
 #include <stdio.h>
 
-#define CLIENT (UINT64_MAX / 2 + 2) // next to that of api_summaries.c
+static answer_callback on_history;
 
 enum {
     SYNC_MS = 15 * 1000,  // time for unexpired events and requests to arrive after a return
@@ -85,14 +85,12 @@ static void query_next(struct api *api)
         return;
     }
     snprintf(missed->job, sizeof missed->job, "%s", api->jobs->items[at]->name);
-    const struct control_request request = {.kind = CONTROL_RUNS, .job = missed->job, .run = ""};
-    struct answer *answer = answer_new(api->answers, CLIENT, &request);
-    answer->only_replicas = missed->is_querying = true;
-    peer_query_fleet(api->ingest, answer,
-                     &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
-                                            .job = answer->job,
-                                            .until_ms = api->self->wall_ms,
-                                            .limit = task_limit(api)});
+    missed->is_querying = true;
+    const struct effect_query filter = {.kind = EFFECT_QUERY_RUNS,
+                                        .job = missed->job,
+                                        .until_ms = api->self->wall_ms,
+                                        .limit = task_limit(api)};
+    query_start(api->ingest, filter, QUERY_REPLICAS, on_history, api);
 }
 
 void api_missed_tick(struct api *api)
@@ -187,15 +185,12 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
     }
 }
 
-bool api_missed_done(struct api *api, struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
-    if (answer->client != CLIENT)
-        return false;
+    struct api *api = context;
     struct job *job = jobs_find(api->jobs, answer->job);
     api->missed.is_querying = false;
     api->missed.is_incomplete |= answer->unreachable_count > 0;
     if (is_own(api, job))
         record_missed(api, answer, job);
-    answer_end(api->answers, answer);
-    return true;
 }

@@ -14,7 +14,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
@@ -26,8 +26,7 @@
 
 #include <string.h>
 
-// Above every id of a real client, and far below those that node/core/ingest uses for its own queries
-#define CLIENT (UINT64_MAX / 2 + 1)
+static answer_callback on_history;
 
 // A run that gets no new record is checked less and less often, for nodes that have gone offline.
 enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
@@ -61,21 +60,17 @@ static void abandon(struct api *api, const struct summaries_item *item)
 static void send_query(struct api *api, struct summaries_item *item)
 {
     struct summaries *summaries = summaries_of(api);
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = item->run.job, .run = "", .local = !item->asks_fleet};
-    struct answer *answer = answer_new(api->answers, CLIENT, &request);
     struct effect_query query = {.kind = item->run.due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
-                                 .job = answer->job,
+                                 .job = item->run.job,
                                  .cause = item->run.cause,
                                  .since_ms = item->run.due_ms,
                                  .until_ms = item->run.due_ms,
                                  .limit = 1};
     summaries->is_querying = true;
     summaries->queried = item->run;
-    summaries->written = LEDGER_OPEN;
+    query_start(api->ingest, query, item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL, on_history, api);
     item->asks_fleet = false;
     item->check_ms = UINT64_MAX;
-    peer_query_fleet(api->ingest, answer, &query);
 }
 
 uint64_t api_summaries_deadline_ms(const struct api *api)
@@ -109,12 +104,16 @@ void api_summaries_tick(struct api *api)
     }
 }
 
-void api_summaries_row(struct api *api, const struct answer *answer, const struct event_row *row)
+// Returns the highest status among the summaries that the run has already.
+static enum ledger_status written_status(const struct answer *answer, const struct ledger_occurrence *run)
 {
-    struct summaries *summaries = summaries_of(api);
-    const struct ledger_occurrence *run = &summaries->queried, *of = row_occurrence(row);
-    if (answer->client == CLIENT && attempts_series_overlap(of, of->due_ms, run, run->due_ms))
-        summaries->written = MAX_OF(summaries->written, row_status(row));
+    enum ledger_status status = LEDGER_OPEN;
+    for (size_t i = 0; i < answer->summary_count; i++) {
+        const struct answer_summary *found = &answer->summaries[i];
+        if (attempts_series_overlap(&found->run, found->run.due_ms, run, run->due_ms))
+            status = MAX_OF(status, found->status);
+    }
+    return status;
 }
 
 static void write_summary(struct api *api, const struct job *job, const struct summaries_item *item,
@@ -234,7 +233,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
                (!answer->unreachable_count && now_ms - item->noted_ms > RECHECK_MS_MAX);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
-    const enum ledger_status written = summaries_of(api)->written;
+    const enum ledger_status written = written_status(answer, &item->run);
     note_absent_tasks(api, run, item);
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
@@ -259,11 +258,10 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     return outcome.status != LEDGER_OPEN;
 }
 
-bool api_summaries_done(struct api *api, struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
+    struct api *api = context;
     struct summaries *summaries = summaries_of(api);
-    if (answer->client != CLIENT)
-        return false;
     struct summaries_item *item = summaries_find(summaries, &summaries->queried);
     const struct job *job = find_job(api, &summaries->queried);
     summaries->is_querying = false;
@@ -279,6 +277,4 @@ bool api_summaries_done(struct api *api, struct answer *answer)
             summaries_remove(summaries, &summaries->queried);
     }
     summaries->rest_ms = api->self->now_ms + answer->history.count / REST_TASK_COUNT * REST_MS;
-    answer_end(api->answers, answer);
-    return true;
 }

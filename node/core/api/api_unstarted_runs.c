@@ -20,7 +20,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/skip_writer.h"
@@ -35,7 +35,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLIENT (UINT64_MAX / 2 + 3) // next to that of api_missed_tasks.c
+static answer_callback on_history;
 
 enum {
     // Time after the expiry in which a last claim arrives, and a node that has just failed is declared dead
@@ -164,13 +164,11 @@ static void query_next(struct api *api)
         if (!list.count)
             continue;
         snprintf(pass->job, sizeof pass->job, "%s", api->jobs->items[at]->name);
-        const struct control_request request = {.kind = CONTROL_RUNS, .job = pass->job, .run = ""};
-        struct answer *answer = answer_new(api->answers, CLIENT, &request);
-        peer_query_fleet(api->ingest, answer,
-                         &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
-                                                .job = answer->job,
-                                                .until_ms = api->self->wall_ms,
-                                                .limit = ROW_COUNT_MAX});
+        const struct effect_query filter = {.kind = EFFECT_QUERY_RUNS,
+                                            .job = pass->job,
+                                            .until_ms = api->self->wall_ms,
+                                            .limit = ROW_COUNT_MAX};
+        query_start(api->ingest, filter, QUERY_FLEET, on_history, api);
         return;
     }
     pass->job[0] = '\0';
@@ -215,10 +213,9 @@ static void write_unstarted(struct api *api, struct job *job, const struct expir
     skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = true});
 }
 
-bool api_unstarted_done(struct api *api, struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
-    if (answer->client != CLIENT)
-        return false;
+    struct api *api = context;
     CLEANUP(expired_list_deinit) struct expired_list list = {0};
     struct job *job = jobs_find(api->jobs, answer->job);
     const bool were_offline = collect(api, job, &list);
@@ -227,7 +224,5 @@ bool api_unstarted_done(struct api *api, struct answer *answer)
     for (size_t i = 0; i < list.count; i++)
         if (list.items[i].at_ms >= since_ms && !has_record(&answer->history, &list.items[i]))
             write_unstarted(api, job, &list.items[i], were_offline);
-    answer_end(api->answers, answer);
     query_next(api);
-    return true;
 }

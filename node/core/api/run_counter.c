@@ -14,8 +14,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CLIENT (UINT64_MAX / 2 + 4) // next to that of api_unstarted_runs.c
-
 enum {
     PAGE_RUN_COUNT = BOUND(64, 4),
     PAGE_RUN_COUNT_MIN = 4,
@@ -27,7 +25,7 @@ enum {
 struct answer *run_counter_start(struct api *api, const struct node_id *requester,
                                  const struct message_query *query)
 {
-    struct answer *answer = answer_new(api->answers, CLIENT,
+    struct answer *answer = answer_new(api->answers, ANSWER_NO_CLIENT,
                                        &(struct control_request){.kind = CONTROL_RUNS, .job = "", .run = ""});
     answer->counter = base_alloc(1, sizeof *answer->counter);
     answer->counter->requester = *requester;

@@ -9,7 +9,7 @@
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/skip_writer.h"
@@ -19,8 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-// The client ids above this one are taken by ingest/open_settlement.c and ingest/retired_schedules.c.
-#define CLIENT (UINT64_MAX - SETTLEMENT_QUERY_MAX - 1)
+static answer_callback on_history;
 
 enum { SEARCH_COUNT_MAX = 1000 * 1000 }; // newest records of a job that are searched for open claims
 
@@ -77,10 +76,7 @@ static void query_next(struct ingest *ingest)
     departed->is_sweeping = departed->count || next_job(ingest);
     if (!departed->is_sweeping)
         return;
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = departed->job, .run = "", .local = !departed->count};
-    struct answer *answer = answer_new(ingest->answers, CLIENT, &request);
-    struct effect_query query = {.kind = EFFECT_QUERY_OPEN, .job = answer->job, .limit = SEARCH_COUNT_MAX};
+    struct effect_query query = {.kind = EFFECT_QUERY_OPEN, .limit = SEARCH_COUNT_MAX};
     if (departed->count) {
         const struct attempts_key *key = &departed->items[departed->count - 1].key;
         query = hash_is_zero(&key->cause)
@@ -88,9 +84,9 @@ static void query_next(struct ingest *ingest)
                                             .since_ms = key->due_ms,
                                             .until_ms = key->due_ms}
                     : (struct effect_query){.kind = EFFECT_QUERY_CAUSE, .cause = key->cause};
-        query.job = answer->job;
     }
-    peer_query_fleet(ingest, answer, &query);
+    query.job = departed->job;
+    query_start(ingest, query, departed->count ? QUERY_FLEET : QUERY_LOCAL, on_history, ingest);
 }
 
 void departed_tick(struct ingest *ingest)
@@ -155,7 +151,7 @@ static void close_claim(struct ingest *ingest, const struct history_item *due,
 static void check_claim(struct ingest *ingest, const struct departed_claim *claim,
                         const struct answer *answer)
 {
-    if (settlement_is_incomplete(ingest, answer) || claim->key.due_ms > ingest->self->wall_ms) {
+    if (!query_is_complete(ingest, answer) || claim->key.due_ms > ingest->self->wall_ms) {
         plan_sweep(ingest, DEPARTED_RETRY_MS);
         return;
     }
@@ -168,17 +164,14 @@ static void check_claim(struct ingest *ingest, const struct departed_claim *clai
     }
 }
 
-bool departed_on_reply(struct ingest *ingest, struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
+    struct ingest *ingest = context;
     struct departed_claims *departed = &ingest->departed;
-    if (answer->client != CLIENT)
-        return false;
     history_sort(&answer->history);
     if (departed->count)
         check_claim(ingest, &departed->items[--departed->count], answer);
     else
         list_claims(ingest, &answer->history);
-    answer_end(ingest->answers, answer);
     query_next(ingest);
-    return true;
 }

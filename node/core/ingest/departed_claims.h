@@ -13,7 +13,6 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/name_validation.h"
 
-struct answer;
 struct ingest;
 
 enum {
@@ -40,7 +39,5 @@ struct departed_claims {
 
 void departed_deinit(struct departed_claims *departed);
 void departed_tick(struct ingest *ingest); // call once per second
-// Handles a finished history query and frees `answer`. Returns false if the query belongs to another module.
-bool departed_on_reply(struct ingest *ingest, struct answer *answer);
 
 #endif

@@ -7,7 +7,7 @@
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -18,8 +18,7 @@
 
 #include <string.h>
 
-// The client id of query i is FIRST_CLIENT + i. UINT64_MAX is taken by ingest/retired_schedules.c.
-#define FIRST_CLIENT (UINT64_MAX - SETTLEMENT_QUERY_MAX)
+static answer_callback on_history;
 
 enum {
     QUERY_LIMIT = BOUND(64, 2), // newest due times fetched per range
@@ -44,30 +43,29 @@ static bool may_settle(const struct ingest *ingest, const struct job *job)
 static void send_query(struct ingest *ingest, const struct job *job, const struct open_item *item,
                        size_t slot)
 {
-    const struct control_request request = {.kind = CONTROL_RUNS, .job = job->name, .run = ""};
-    struct answer *answer = answer_new(ingest->answers, FIRST_CLIENT + slot, &request);
-    answer->is_about_own_tasks = job->spec.is_per_node && jobs_runs_on(ingest->jobs, job, &ingest->self->id);
+    const bool is_own_task = job->spec.is_per_node && jobs_runs_on(ingest->jobs, job, &ingest->self->id);
     struct effect_query query = {
-        .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = item->cause, .limit = 1};
+        .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = item->cause, .limit = 1};
     if (open_is_range(item))
         query = (struct effect_query){.kind = EFFECT_QUERY_DUE,
-                                      .job = answer->job,
+                                      .job = job->name,
                                       .since_ms = item->first_ms,
                                       .until_ms = item->last_ms,
                                       .limit = QUERY_LIMIT};
     ingest->settlement.queries[slot] =
-        (struct settlement_query){.is_used = true,
+        (struct settlement_query){.ingest = ingest,
                                   .incarnation = job->incarnation,
                                   .item = *item,
                                   .return_count = ingest->fleet->contacts.return_count};
-    peer_query_fleet(ingest, answer, &query);
+    query_start(ingest, query, is_own_task ? QUERY_OWN_TASKS : QUERY_FLEET, on_history,
+                &ingest->settlement.queries[slot]);
 }
 
 // Queries the job's items that the current review has not reached yet. Returns false if some must wait.
 static bool query_items(struct ingest *ingest, struct job *job)
 {
     for (size_t slot = 0; slot < SETTLEMENT_QUERY_MAX;) {
-        if (ingest->settlement.queries[slot].is_used) {
+        if (ingest->settlement.queries[slot].ingest) {
             slot++;
             continue;
         }
@@ -283,28 +281,17 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         (void)open_add_range(job, &state, first_ms - 1, newest->key.due_ms - 1);
 }
 
-bool settlement_is_incomplete(const struct ingest *ingest, const struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
-    struct node_id id;
-    for (size_t i = 0; i < answer->unreachable_count; i++)
-        if (!fleet_find_node(ingest->fleet, answer->unreachable[i], &id) ||
-            fleet_is_counted(ingest->fleet, &id))
-            return true;
-    return false;
-}
-
-bool settlement_on_reply(struct ingest *ingest, struct answer *answer)
-{
-    if (answer->client < FIRST_CLIENT || answer->client - FIRST_CLIENT >= SETTLEMENT_QUERY_MAX)
-        return false;
-    struct settlement_query *query = &ingest->settlement.queries[answer->client - FIRST_CLIENT];
+    struct settlement_query *query = context;
+    struct ingest *ingest = query->ingest;
     struct job *job = jobs_find(ingest->jobs, answer->job);
     if (job && job->row)
         open_tidy(ingest->jobs, job);
     struct open_item *item =
         job && job->incarnation == query->incarnation ? open_find(job, &query->item) : NULL;
     if (item && may_settle(ingest, job) && query->return_count == ingest->fleet->contacts.return_count &&
-        !settlement_is_incomplete(ingest, answer)) {
+        query_is_complete(ingest, answer)) {
         if (open_is_range(item))
             settle_range(ingest, job, item, answer);
         else
@@ -313,8 +300,6 @@ bool settlement_on_reply(struct ingest *ingest, struct answer *answer)
     }
     if (item && query->return_count != ingest->fleet->contacts.return_count)
         open_review_soon(job);
-    query->is_used = false;
-    answer_end(ingest->answers, answer);
+    query->ingest = NULL;
     query_backlog(ingest);
-    return true;
 }

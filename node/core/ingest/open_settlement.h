@@ -17,13 +17,12 @@
 
 #include "node/core/job/open_occurrences.h"
 
-struct answer;
 struct ingest;
 
 enum { SETTLEMENT_QUERY_MAX = BOUND(8, 2) }; // history queries in progress at once
 
 struct settlement_query {
-    bool is_used;
+    struct ingest *ingest; // NULL if the slot is free
     uint64_t incarnation;
     struct open_item item;
     uint64_t return_count; // of membership/contact_history.h; a node that returns meanwhile was not asked
@@ -36,9 +35,5 @@ struct settlement {
 };
 
 void settlement_tick_job(struct ingest *ingest, struct job *job); // call once per second for each job
-// Handles a finished history query and frees `answer`. Returns false if the query belongs to another module.
-bool settlement_on_reply(struct ingest *ingest, struct answer *answer);
-// Returns true if a node that is online did not answer the history query.
-bool settlement_is_incomplete(const struct ingest *ingest, const struct answer *answer);
 
 #endif

@@ -15,7 +15,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/peer_query.h"
+#include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
@@ -168,7 +168,10 @@ static bool is_done(const struct item_view *view)
            (is_closed || (!view->item->is_deleted && !view->item->has_upstream && !is_undecided_here));
 }
 
-static void send_query(struct ingest *ingest, struct answer *answer, const struct retired_item *item)
+static answer_callback on_history, on_upstream_history;
+
+// Queries the history of a retired schedule. The local disk nearly always suffices.
+static void send_query(struct ingest *ingest, const struct retired_item *item, enum query_reach reach)
 {
     int64_t since_ms =
         item->incarnation == RETIRED_UNKNOWN ? item->since_ms : item->until_ms - RETIRED_OPEN_MS;
@@ -181,39 +184,24 @@ static void send_query(struct ingest *ingest, struct answer *answer, const struc
     const int64_t until_ms =
         MAX_OF(item->until_ms, has_causes(item) || item->was_missed ? ingest->self->wall_ms : 0);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
-                                 .job = answer->job,
+                                 .job = item->job,
                                  .since_ms = since_ms,
                                  .until_ms = until_ms + CLOCK_HORIZON_MS};
-    history_deinit(&answer->history);
-    peer_query_fleet(ingest, answer, &query);
-}
-
-// Queries the history of a retired schedule. The local disk is tried first and nearly always suffices. If
-// this node never saw the schedule, all nodes are queried right away.
-static void start_query(struct ingest *ingest, const struct retired_item *item)
-{
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->incarnation != RETIRED_UNKNOWN};
     ingest->retired.queried = *item;
-    ingest->retired.client = UINT64_MAX;
-    ingest->retired.is_for_join = false;
-    send_query(ingest, answer_new(ingest->answers, ingest->retired.client, &request), item);
+    ingest->retired.is_querying = true;
+    query_start(ingest, query, reach, on_history, ingest);
 }
 
 // Queries all nodes for the latest runs of one upstream job of a retired join.
 static void start_join_query(struct ingest *ingest, const struct retired_item *item, const char *upstream)
 {
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = upstream, .run = "", .limit = RETIRED_JOINS_RUN_COUNT};
+    const struct effect_query filter = {.kind = EFFECT_QUERY_RUNS,
+                                        .job = upstream,
+                                        .until_ms = item->until_ms,
+                                        .limit = RETIRED_JOINS_RUN_COUNT};
     ingest->retired.queried = *item;
-    ingest->retired.client = UINT64_MAX;
-    ingest->retired.is_for_join = true;
-    struct answer *answer = answer_new(ingest->answers, ingest->retired.client, &request);
-    peer_query_fleet(ingest, answer,
-                     &(struct effect_query){.kind = EFFECT_QUERY_RUNS,
-                                            .job = answer->job,
-                                            .until_ms = item->until_ms,
-                                            .limit = RETIRED_JOINS_RUN_COUNT});
+    ingest->retired.is_querying = true;
+    query_start(ingest, filter, QUERY_FLEET, on_upstream_history, ingest);
 }
 
 static void check_item(struct ingest *ingest, struct retired_item *item)
@@ -222,7 +210,7 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
     item->check_ms = ingest->self->now_ms + RETIRED_RECHECK_MS;
     if (item->incarnation == RETIRED_UNKNOWN) {
         if (fleet_is_settled(ingest->fleet))
-            start_query(ingest, item);
+            send_query(ingest, item, QUERY_FLEET);
         return;
     }
     int outcome = view_init(&view, ingest, item);
@@ -238,7 +226,7 @@ static void check_item(struct ingest *ingest, struct retired_item *item)
     else if (upstream && fleet_is_settled(ingest->fleet) && is_responsible(ingest, &view))
         start_join_query(ingest, item, upstream);
     else if (has_work && is_responsible(ingest, &view))
-        start_query(ingest, item);
+        send_query(ingest, item, QUERY_LOCAL);
     else if (!outcome && (item->is_idle || is_done(&view)))
         finish(ingest, &view);
     view_deinit(&view);
@@ -250,7 +238,7 @@ void retired_tick(struct ingest *ingest)
     struct retired_schedules *retired = &ingest->retired;
     size_t count = retired->count;
     for (size_t i = 0, checked = 0;
-         i < count && checked < RETIRED_CHECK_COUNT && *steps < steps_max && !retired->client; i++) {
+         i < count && checked < RETIRED_CHECK_COUNT && *steps < steps_max && !retired->is_querying; i++) {
         struct retired_item *item = retired->count ? &retired->items[retired->next++ % retired->count] : NULL;
         if (!item || ingest->self->now_ms < item->check_ms)
             continue;
@@ -398,7 +386,7 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         bool is_offline = fleet_is_offline(ingest->fleet, &run->executor);
-        bool is_dropped = has_restarted(ingest, run) && !settlement_is_incomplete(ingest, answer);
+        bool is_dropped = has_restarted(ingest, run) && query_is_complete(ingest, answer);
         if (is_running(ingest, answer, run) || is_waiting(ingest, due) ||
             (!is_offline && !is_dropped && is_fresh(ingest, due, run)))
             return CLAIM_RUNNING;
@@ -639,36 +627,44 @@ static void compare_with_peers(struct ingest *ingest, const struct item_view *vi
     item->is_idle &= item->was_missed; // the end cursor is still to be written
 }
 
-void retired_on_reply(struct ingest *ingest, struct answer *answer)
+// Returns the item whose query has ended, or NULL if it is gone.
+static struct retired_item *end_query(struct ingest *ingest)
 {
     const struct retired_item *queried = &ingest->retired.queried;
-    struct retired_item *item =
-        retired_find(&ingest->retired, queried->job, queried->incarnation, queried->schedule_version);
+    ingest->retired.is_querying = false;
+    return retired_find(&ingest->retired, queried->job, queried->incarnation, queried->schedule_version);
+}
+
+static void on_upstream_history(void *context, struct answer *answer)
+{
+    struct ingest *ingest = context;
+    struct retired_item *item = end_query(ingest);
     CLEANUP(view_deinit) struct item_view view = {0};
-    bool use_peers = false;
+    if (!item)
+        return;
+    history_sort(&answer->history);
+    if (view_init(&view, ingest, item) == 0 && retired_joins_next(ingest, item, &view.job))
+        retired_joins_add(ingest, item, &view.job, view.zone, &answer->history);
+    item->check_ms = ingest->self->now_ms;
+}
+
+static void on_history(void *context, struct answer *answer)
+{
+    struct ingest *ingest = context;
+    struct retired_item *item = end_query(ingest);
+    CLEANUP(view_deinit) struct item_view view = {0};
     if (item && item->incarnation == RETIRED_UNKNOWN) {
         close_unknown(ingest, answer);
         retired_remove(&ingest->retired, item);
-    } else if (item && ingest->retired.is_for_join) {
-        history_sort(&answer->history);
-        if (view_init(&view, ingest, item) == 0 && retired_joins_next(ingest, item, &view.job))
-            retired_joins_add(ingest, item, &view.job, view.zone, &answer->history);
-        item->check_ms = ingest->self->now_ms;
     } else if (item && view_init(&view, ingest, item) == 0) {
         history_sort(&answer->history);
         advance_cursors(ingest, &view, answer);
         if (item->was_missed && !answer->local)
             compare_with_peers(ingest, &view, answer);
         retired_causes_match(ingest, item, &answer->history, !answer->local);
-        use_peers = needs_peers(ingest, &view, answer);
-        if (!use_peers && is_responsible(ingest, &view))
+        if (needs_peers(ingest, &view, answer))
+            send_query(ingest, item, QUERY_FLEET);
+        else if (is_responsible(ingest, &view))
             settle(ingest, &view, answer);
     }
-    if (use_peers) {
-        answer->local = false;
-        send_query(ingest, answer, item);
-        return;
-    }
-    ingest->retired.client = 0;
-    answer_end(ingest->answers, answer);
 }

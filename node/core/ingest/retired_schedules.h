@@ -32,7 +32,6 @@
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 
-struct answer;
 struct event_row;
 struct ingest;
 struct job;
@@ -87,9 +86,7 @@ struct retired_schedules {
     size_t count, capacity;
     size_t next;                 // index of the next item to check
     struct retired_item queried; // the item being queried; only its key is used
-    // Client id under which this module's history query runs, or 0 if no query is in progress
-    uint64_t client;
-    bool is_for_join; // the query in progress is for an upstream job (retired_joins.h)
+    bool is_querying;
 };
 
 void retired_deinit(struct retired_schedules *retired);
@@ -101,8 +98,6 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
 // rows are ignored.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
 void retired_tick(struct ingest *ingest); // called once per second
-// Continues the check of a retired schedule once all queried nodes have replied.
-void retired_on_reply(struct ingest *ingest, struct answer *answer);
 
 // --- shared between retired_schedules.c and retired_schedule_list.c ---
 struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,

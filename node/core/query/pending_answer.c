@@ -36,6 +36,7 @@ static void answer_free(struct answer *answer)
     }
     free(answer->counter);
     free(answer->live);
+    free(answer->summaries);
     free(answer->metrics.sources);
     free(answer->metrics.statuses);
     if (answer->list) {

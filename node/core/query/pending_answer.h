@@ -2,7 +2,7 @@
 //
 // A request that cannot be answered from memory (api/api.h) is kept here until its rows arrive, the awaited
 // event happens, or the client disconnects. Lower modules call in when a run ends, a log grows or an
-// occurrence is decided. The node's own queries about retired schedules (ingest/retired_schedules.h) use the
+// occurrence is decided. The node's own queries (history_query.h) use the
 // same mechanism.
 #ifndef NODE_CORE_QUERY_PENDING_ANSWER_H
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
@@ -134,8 +134,18 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
     const char *troubled[CONTROL_NAME_COUNT_MAX]; // point into `jobs`
 };
 
+#define ANSWER_NO_CLIENT UINT64_MAX
+
+struct answer;
+typedef void answer_callback(void *context, struct answer *answer);
+
 struct answer {
-    uint64_t client;
+    uint64_t client;          // the connection that gets the replies, or ANSWER_NO_CLIENT
+    answer_callback *on_done; // set for a query of this node itself (history_query.h)
+    void *context;
+    // Owned; the summaries of per-node runs that such a query has found
+    struct answer_summary *summaries;
+    size_t summary_count, summary_capacity;
     uint64_t query; // id of the query in progress, or 0 if none
     enum control_request_kind kind;
     enum answer_stage stage;
@@ -203,6 +213,11 @@ struct answer {
     // The request for which this one looks up a last run, or NULL. Both have the same client, so a disconnect
     // ends both.
     struct answer *parent;
+};
+
+struct answer_summary {
+    struct ledger_occurrence run;
+    enum ledger_status status;
 };
 
 struct answer_live_run { // a run that has started and has no result yet

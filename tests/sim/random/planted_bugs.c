@@ -363,7 +363,7 @@ WRAP(void, peer_query_fleet, struct ingest *ingest, struct answer *answer, struc
 // Affects only client queries, because the core would retry its own queries forever.
 void __wrap_peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer->local |= is_planted(QUERIES_STAY_LOCAL) && answer->client != ingest->retired.client;
+    answer->local |= is_planted(QUERIES_STAY_LOCAL) && !answer->on_done;
     __real_peer_query_fleet(ingest, answer, query);
 }
 

@@ -41,7 +41,6 @@ struct summaries {
     uint64_t rest_ms; // no check starts before this monotonic time
     bool is_querying;
     struct ledger_occurrence queried;
-    enum ledger_status written; // the highest status among the summaries that the query has found
 };
 
 void summaries_deinit(struct summaries *summaries);

@@ -65,6 +65,16 @@ static struct answer *start_query(void)
     return core->answers.count ? core->answers.items[0] : NULL;
 }
 
+// Ends the query, and replaces `*answer` with the next one if there is any.
+static void finish(struct answer **answer)
+{
+    (*answer)->waiting = 1;
+    (*answer)->targets.may_grow = false;
+    api_rows_done(&core->api, (*answer)->query, false);
+    if (core->answers.count)
+        *answer = core->answers.items[0];
+}
+
 static void assert_skip(size_t at, enum ledger_status status, int64_t first, int64_t last)
 {
     assert_true(at < core->ledger.writer.skip_count);
@@ -95,10 +105,10 @@ static void unhandled_due_times_are_recorded_as_missed(void **state)
     assert_int_equal(core->answers.count, 0);
     struct answer *answer = start_query();
     assert_int_equal(support_core_next(core, EFFECT_QUERY)->is.query.kind, EFFECT_QUERY_DUE);
-    retired_on_reply(&core->ingest, answer); // the local store has no records, so all nodes are queried
+    finish(&answer); // the local store has no records, so all nodes are queried
     assert_int_equal(core->ledger.writer.skip_count, 0);
     assert_non_null(support_core_next(core, EFFECT_QUERY));
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, OVER);
     assert_settled(1);
 }
@@ -139,8 +149,8 @@ static void blackout_splits_the_missed_range(void **state)
     definition.blackout_count = 1;
     change(&definition);
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, 9);
     assert_skip(1, LEDGER_SKIPPED, 10, 14);
     assert_skip(2, LEDGER_MISSED, 15, OVER);
@@ -170,7 +180,7 @@ static void reported_runs_are_excluded_and_abandoned_claims_closed(void **state)
     const struct definition definition = defined();
     change(&definition);
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     const struct event_row given_up = claim_by(&other, 20), ran = claim_by(&other, 30);
     struct event_row result = {.kind = EVENT_ROW_RESULT, .signer = other};
     result.is.result = (struct ledger_result){.occurrence = ran.is.claim.occurrence,
@@ -182,7 +192,7 @@ static void reported_runs_are_excluded_and_abandoned_claims_closed(void **state)
     history_row(&answer->history, &given_up, &other);
     history_row(&answer->history, &ran, &other);
     history_row(&answer->history, &result, &other);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, 19);
     assert_skip(1, LEDGER_MISSED, 21, 29);
     assert_skip(2, LEDGER_MISSED, 31, OVER);
@@ -198,12 +208,12 @@ static void active_run_is_waited_for(void **state)
     change(&definition);
     core->ingest.retired.items[0].has_claims = true; // a node that saw claims handles the schedule itself
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     const struct event_row claim = claim_by(&other, 20);
     history_row(&answer->history, &claim, &other);
     answer->live = base_copy(&(struct answer_live_run){.run = claim.is.claim.run}, sizeof *answer->live);
     answer->live_count = 1;
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_int_equal(core->ledger.writer.cursor_count, 0);
     assert_int_equal(core->ingest.retired.count, 1);
     support_core_advance(core, RETIRED_RECHECK_MS);
@@ -220,8 +230,8 @@ static void due_times_before_deletion_are_missed(void **state)
     follow();
     assert_true(core->ingest.retired.items[0].is_deleted);
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, OVER);
     assert_non_null(
         strstr(reason_text(core->ledger.writer.skips[0].reason).text, "before the job was deleted"));
@@ -264,9 +274,9 @@ static void revocable_skip_record_settles_nothing(void **state)
                                        .at_ms = minute(180)};
     change(&definition);
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     history_row(&answer->history, &row, &row.signer);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, OVER);
     assert_settled(1);
 }
@@ -287,9 +297,9 @@ static void cursor_from_a_wrong_clock_settles_nothing(void **state)
     follow();
     retired_apply_cursor(&core->ingest, &row);
     struct answer *answer = start_query();
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_int_equal(core->answers.count, 1); // the other nodes are queried
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_skip(0, LEDGER_MISSED, 1, OVER);
     assert_settled(1);
 }
@@ -311,12 +321,12 @@ static void own_claim_of_unknown_incarnation_is_closed(void **state)
     struct answer *answer = start_query();
     assert_false(answer->local);
     history_row(&answer->history, &claim, &core->self.id);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
     assert_skip(0, LEDGER_LOST, 20, 20); // lost rather than missed, because the run may have started
     assert_int_equal(core->ledger.writer.skips[0].occurrence.incarnation, 3);
     answer = start_query(); // now the query for the known incarnation
-    retired_on_reply(&core->ingest, answer);
-    retired_on_reply(&core->ingest, answer);
+    finish(&answer);
+    finish(&answer);
     assert_settled(0);
 }
 

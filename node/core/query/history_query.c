@@ -1,0 +1,29 @@
+#include "node/core/query/history_query.h"
+
+#include "node/core/ingest/ingest.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
+
+void query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
+                 answer_callback *on_done, void *context)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = filter.job, .run = "", .local = reach == QUERY_LOCAL};
+    struct answer *answer = answer_new(ingest->answers, ANSWER_NO_CLIENT, &request);
+    answer->only_replicas = reach == QUERY_REPLICAS;
+    answer->is_about_own_tasks = reach == QUERY_OWN_TASKS;
+    answer->on_done = on_done;
+    answer->context = context;
+    filter.job = answer->job;
+    peer_query_fleet(ingest, answer, &filter);
+}
+
+bool query_is_complete(const struct ingest *ingest, const struct answer *answer)
+{
+    struct node_id id;
+    for (size_t i = 0; i < answer->unreachable_count; i++)
+        if (!fleet_find_node(ingest->fleet, answer->unreachable[i], &id) ||
+            fleet_is_counted(ingest->fleet, &id))
+            return false;
+    return true;
+}
