@@ -87,7 +87,7 @@ void core_free(struct core *core)
     orphans_deinit(&core->schedule.orphans);
     poison_guard_deinit(&core->schedule.poison);
     remote_dispatch_deinit(&core->schedule.remote);
-    backlog_deinit(&core->schedule.backlog);
+    task_backlog_deinit(&core->schedule.tasks);
     free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);

@@ -431,7 +431,7 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
     const bool has_rest = fanout->rest_count || fanout->count > fanout->rollout.tasks.count;
     const bool may_start = !why.packed[0] && !is_cancelled, has_more = has_rest && may_start;
     if (fanout->job->spec.fanout_kind == SPREAD_TASKS)
-        backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start);
+        task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
     else if (fanout->rollout.tasks.open_count)

@@ -143,7 +143,7 @@ void dispatch_run(struct schedule *schedule)
     apply_authority(schedule);
     bool is_settled = make_moves(schedule);
     // Each claim is followed by an event from the disk, which continues this loop.
-    for (int i = 0; is_settled && i < LIMIT_LEDGER_ITEM_COUNT_MAX && backlog_assign(schedule); i++)
+    for (int i = 0; is_settled && i < LIMIT_LEDGER_ITEM_COUNT_MAX && task_backlog_assign(schedule); i++)
         is_settled = make_moves(schedule);
     if (is_settled)
         predict(schedule);

@@ -411,7 +411,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
 
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    backlog_on_end(schedule, job, key);
+    task_backlog_on_end(schedule, job, key);
     if (job->row && job->ownership.role == OWNER_STATE_OWNER && !schedule->self->is_stopping)
         recovery_after_end(schedule, job, key);
     schedule_wake(schedule, job);

@@ -57,7 +57,7 @@ struct schedule {
     struct poison_guard poison;
     struct dispatch dispatch;
     struct remote_dispatch remote;
-    struct backlog backlog;
+    struct task_backlog tasks;
     // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit
     // breaker.
     struct self_pause_reading *breaker_reads;

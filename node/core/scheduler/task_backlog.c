@@ -26,7 +26,7 @@ struct backlog_task {
 };
 
 // Copies what it needs from the definition, because there may be more chunks than decoded definitions.
-struct backlog_chunk {
+struct task_backlog_chunk {
     struct job *job; // borrowed; may be dangling until is_current() has confirmed it
     uint32_t job_index;
     struct hash definition;
@@ -45,17 +45,17 @@ struct backlog_chunk {
     struct backlog_task *next; // the unclaimed task that goes first, or NULL
 };
 
-void backlog_deinit(struct backlog *backlog)
+void task_backlog_deinit(struct task_backlog *backlog)
 {
     for (size_t i = 0; i < backlog->count; i++)
         free(backlog->chunks[i].tasks);
     free(backlog->chunks);
-    *backlog = (struct backlog){0};
+    *backlog = (struct task_backlog){0};
 }
 
 // --- chunks ---
 
-static uint64_t amount_of(const struct backlog_chunk *chunk, const char *name)
+static uint64_t amount_of(const struct task_backlog_chunk *chunk, const char *name)
 {
     const uint64_t amount = resources_amount(&(struct resources){chunk->demand, chunk->demand_count}, name);
     return amount ? amount : strcmp(name, RESOURCES_SLOTS) == 0;
@@ -74,12 +74,12 @@ static struct hash lane_of(const struct job *job, const struct definition *defin
     return hasher_finish(&hasher);
 }
 
-static bool is_sibling(const struct backlog_chunk *chunk, const struct task_list *list)
+static bool is_sibling(const struct task_backlog_chunk *chunk, const struct task_list *list)
 {
     return chunk->submission == list->submission && chunk->submitted_ms == list->submitted_ms;
 }
 
-static void release_if_gathered(struct backlog *backlog, const struct task_list *list)
+static void release_if_gathered(struct task_backlog *backlog, const struct task_list *list)
 {
     size_t count = 0;
     for (size_t i = 0; i < backlog->count; i++)
@@ -89,30 +89,30 @@ static void release_if_gathered(struct backlog *backlog, const struct task_list 
             backlog->chunks[i].gather_until_ms = 0;
 }
 
-static struct backlog_chunk *get_chunk(struct schedule *schedule, struct job *job,
-                                       const struct attempts_key *run)
+static struct task_backlog_chunk *get_chunk(struct schedule *schedule, struct job *job,
+                                            const struct attempts_key *run)
 {
-    struct backlog *backlog = &schedule->backlog;
+    struct task_backlog *backlog = &schedule->tasks;
     for (size_t i = 0; i < backlog->count; i++) {
-        struct backlog_chunk *chunk = &backlog->chunks[i];
+        struct task_backlog_chunk *chunk = &backlog->chunks[i];
         if (chunk->job_index == job->index && hash_equal(&chunk->definition, &job->spec.definition_id) &&
             attempts_key_compare(&chunk->key, run) == 0)
             return chunk;
     }
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const struct task_list *list = &definition->batch;
-    struct backlog_chunk *chunk = APPEND(backlog->chunks, backlog->count, backlog->capacity);
-    *chunk = (struct backlog_chunk){.job_index = job->index,
-                                    .definition = job->spec.definition_id,
-                                    .key = *run,
-                                    .submission = list->submission,
-                                    .submitted_ms = list->submitted_ms,
-                                    .gather_until_ms = schedule->self->now_ms + GATHER_MS,
-                                    .may_move = !definition->retry_on && !definition->when.count,
-                                    .demand_count = definition->demand.count,
-                                    .lane = lane_of(job, definition),
-                                    .tasks = base_alloc(list->count, sizeof *chunk->tasks),
-                                    .count = list->count};
+    struct task_backlog_chunk *chunk = APPEND(backlog->chunks, backlog->count, backlog->capacity);
+    *chunk = (struct task_backlog_chunk){.job_index = job->index,
+                                         .definition = job->spec.definition_id,
+                                         .key = *run,
+                                         .submission = list->submission,
+                                         .submitted_ms = list->submitted_ms,
+                                         .gather_until_ms = schedule->self->now_ms + GATHER_MS,
+                                         .may_move = !definition->retry_on && !definition->when.count,
+                                         .demand_count = definition->demand.count,
+                                         .lane = lane_of(job, definition),
+                                         .tasks = base_alloc(list->count, sizeof *chunk->tasks),
+                                         .count = list->count};
     for (size_t i = 0; i < chunk->demand_count; i++)
         chunk->demand[i] = definition->demand.items[i];
     release_if_gathered(backlog, list);
@@ -120,7 +120,7 @@ static struct backlog_chunk *get_chunk(struct schedule *schedule, struct job *jo
 }
 
 // Ranks the tasks as the run queue would if they had all arrived at the same moment.
-static void rank_tasks(const struct schedule *schedule, struct backlog_chunk *chunk,
+static void rank_tasks(const struct schedule *schedule, struct task_backlog_chunk *chunk,
                        const struct task_list *list)
 {
     const struct discipline_choice *choice = &schedule->jobs->queue.choice;
@@ -140,7 +140,7 @@ static void rank_tasks(const struct schedule *schedule, struct backlog_chunk *ch
     }
 }
 
-static void choose_next(struct backlog_chunk *chunk)
+static void choose_next(struct task_backlog_chunk *chunk)
 {
     chunk->next = NULL;
     for (struct backlog_task *task = chunk->tasks; task < chunk->tasks + chunk->count; task++)
@@ -148,16 +148,16 @@ static void choose_next(struct backlog_chunk *chunk)
             chunk->next = task;
 }
 
-static struct backlog_task *find_task(const struct backlog_chunk *chunk, const struct attempts_key *key)
+static struct backlog_task *find_task(const struct task_backlog_chunk *chunk, const struct attempts_key *key)
 {
     const struct spread_task place = spread_task_of(&key->target);
     return place.count == chunk->count ? &chunk->tasks[place.number - 1] : NULL;
 }
 
-void backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
-                    bool may_start)
+void task_backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
+                         bool may_start)
 {
-    struct backlog_chunk *chunk = get_chunk(schedule, job, run);
+    struct task_backlog_chunk *chunk = get_chunk(schedule, job, run);
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     chunk->job = job;
     chunk->epoch = job->ownership.epoch;
@@ -176,10 +176,10 @@ void backlog_update(struct schedule *schedule, struct job *job, const struct att
         chunk->open_count += open != NULL;
     }
     choose_next(chunk);
-    schedule->backlog.may_assign = true;
+    schedule->tasks.may_assign = true;
 }
 
-static bool is_current(const struct schedule *schedule, const struct backlog_chunk *chunk)
+static bool is_current(const struct schedule *schedule, const struct task_backlog_chunk *chunk)
 {
     const struct job *job = schedule->jobs->by_index[chunk->job_index];
     if (!job || job != chunk->job || !job->row || !hash_equal(&job->spec.definition_id, &chunk->definition) ||
@@ -193,7 +193,7 @@ static bool is_current(const struct schedule *schedule, const struct backlog_chu
 
 static void drop_ended_chunks(struct schedule *schedule)
 {
-    struct backlog *backlog = &schedule->backlog;
+    struct task_backlog *backlog = &schedule->tasks;
     for (size_t i = backlog->count; i-- > 0;) {
         if (is_current(schedule, &backlog->chunks[i]))
             continue;
@@ -209,11 +209,11 @@ static void add_free_slots(struct schedule *schedule, const struct node_id *node
     gossip_set_peer_slots(schedule->fleet->gossip, node, (uint8_t)MIN_OF(sum, REPORTED_SLOTS_MAX));
 }
 
-void backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task)
+void task_backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task)
 {
-    schedule->backlog.may_assign |= schedule->backlog.count > 0;
-    for (size_t i = 0; i < schedule->backlog.count; i++) {
-        const struct backlog_chunk *chunk = &schedule->backlog.chunks[i];
+    schedule->tasks.may_assign |= schedule->tasks.count > 0;
+    for (size_t i = 0; i < schedule->tasks.count; i++) {
+        const struct task_backlog_chunk *chunk = &schedule->tasks.chunks[i];
         const struct backlog_task *ended = chunk->job_index == job->index ? find_task(chunk, task) : NULL;
         if (ended && !node_id_is_zero(&ended->executor) &&
             !node_id_equal(&ended->executor, &schedule->self->id))
@@ -224,7 +224,7 @@ void backlog_on_end(struct schedule *schedule, const struct job *job, const stru
 // --- the order of tasks and nodes ---
 
 struct candidate { // the next task of a chunk, or one that waits on this node
-    struct backlog_chunk *chunk;
+    struct task_backlog_chunk *chunk;
     struct backlog_task *task;
     const struct jobs_pending *pending; // NULL if the task is unclaimed
 };
@@ -271,7 +271,7 @@ static int by_load(const void *left, const void *right)
     return by_id(a, &b->node.rank.id);
 }
 
-static void list_tasks(struct choice *choice, struct backlog_chunk *chunk)
+static void list_tasks(struct choice *choice, struct task_backlog_chunk *chunk)
 {
     const struct job *job = chunk->job;
     if (!chunk->may_start || job->suspension || choice->schedule->self->now_ms < chunk->gather_until_ms)
@@ -288,7 +288,7 @@ static void list_tasks(struct choice *choice, struct backlog_chunk *chunk)
     }
 }
 
-static void count_load(struct choice *choice, const struct backlog_chunk *chunk)
+static void count_load(struct choice *choice, const struct task_backlog_chunk *chunk)
 {
     for (size_t i = 0, at; chunk->open_count && i < chunk->count; i++) {
         const struct node_id *id = &chunk->tasks[i].executor;
@@ -314,8 +314,8 @@ static void list_nodes(struct choice *choice)
             *APPEND(choice->nodes, choice->node_count, choice->node_capacity) =
                 (struct executor){.node = view->nodes[i], .capacity = capacity};
     }
-    for (size_t i = 0; i < schedule->backlog.count; i++)
-        count_load(choice, &schedule->backlog.chunks[i]);
+    for (size_t i = 0; i < schedule->tasks.count; i++)
+        count_load(choice, &schedule->tasks.chunks[i]);
     if (choice->node_count)
         qsort(choice->nodes, choice->node_count, sizeof *choice->nodes, by_load);
 }
@@ -332,7 +332,7 @@ static void enter_queue(struct schedule *schedule, struct job *job, const struct
 
 static void assign(struct schedule *schedule, const struct candidate *candidate, const struct node_id *node)
 {
-    struct backlog_chunk *chunk = candidate->chunk;
+    struct task_backlog_chunk *chunk = candidate->chunk;
     struct job *job = chunk->job;
     struct jobs_pending pending = {.key = chunk->key,
                                    .attempt = 1,
@@ -385,7 +385,7 @@ static const struct candidate *find_for_queue(const struct choice *choice)
 
 // Returns true if a task of the chunk fits beside the node's other tasks. If not, reserves what it lacks, as
 // the run queue does, so that smaller tasks cannot starve it.
-static bool fit_or_reserve(struct executor *executor, const struct backlog_chunk *chunk)
+static bool fit_or_reserve(struct executor *executor, const struct task_backlog_chunk *chunk)
 {
     bool fits = true;
     for (size_t i = 0; i < executor->capacity->count; i++) {
@@ -423,7 +423,7 @@ static const struct candidate *find_for_node(const struct choice *choice, struct
         return NULL;
     for (size_t i = 0; i < choice->task_count; i++) {
         const struct candidate *candidate = &choice->tasks[i];
-        const struct backlog_chunk *chunk = candidate->chunk;
+        const struct task_backlog_chunk *chunk = candidate->chunk;
         // Without a task in some run queue, other jobs could keep the chunk waiting for ever.
         const bool may_wait = is_slow || (!chunk->runs_here && !chunk->open_count && !executor->task_count);
         if ((!free_slots && !may_wait) || (chunk->runs_here && node->profile > schedule->self->profile) ||
@@ -464,9 +464,9 @@ static bool assign_first(struct choice *choice)
     return local != NULL;
 }
 
-bool backlog_assign(struct schedule *schedule)
+bool task_backlog_assign(struct schedule *schedule)
 {
-    struct backlog *backlog = &schedule->backlog;
+    struct task_backlog *backlog = &schedule->tasks;
     struct choice choice = {.schedule = schedule};
     if (!backlog->may_assign)
         return false;

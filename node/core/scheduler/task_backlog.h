@@ -18,20 +18,20 @@ struct attempts_key;
 struct job;
 struct schedule;
 
-struct backlog {
-    struct backlog_chunk *chunks; // owned
+struct task_backlog {
+    struct task_backlog_chunk *chunks; // owned
     size_t count, capacity;
-    bool may_assign; // something has changed since backlog_assign() last found nothing to do
+    bool may_assign; // something has changed since task_backlog_assign() last found nothing to do
 };
 
-void backlog_deinit(struct backlog *backlog);
+void task_backlog_deinit(struct task_backlog *backlog);
 // Reads from the attempt table which tasks of a chunk's open run wait, and where the others run. Unless
 // `may_start`, none of them is assigned until the next call.
-void backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
-                    bool may_start);
+void task_backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
+                         bool may_start);
 // Counts the slots of a task that has ended on another node as free.
-void backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task);
+void task_backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task);
 // Sends one task to another node or adds it to the run queue. Returns false if no node can take one.
-bool backlog_assign(struct schedule *schedule);
+bool task_backlog_assign(struct schedule *schedule);
 
 #endif
