@@ -111,6 +111,8 @@ static void load_row(struct core *core, const struct event_row *row)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, BACKLOG_META) == 0)
+        backlog_load(&core->schedule.backlogs, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
         sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)
@@ -507,13 +509,15 @@ static void tick(struct core *core)
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
     housekeeping_tick(core);
+    if (!core->self.effort.is_brief)
+        core->has_jobs_due |= timer_queue_run(&core->self.timers, core->self.now_ms);
     groups_tick(&core->groups);
     dispatch_run(&core->schedule);
 }
 
 // Returns true if work was left over from earlier steps. The backlog is processed on timer events only (1-2
 // per loop iteration); doing it on each I/O event would delay probe replies by seconds.
-static bool has_backlog(const struct core *core)
+static bool has_leftover_work(const struct core *core)
 {
     return core->has_jobs_due || core->jobs.deferred_count || owner_has_work(&core->jobs) ||
            core->round.left_count || core->self.table.pruning;
@@ -524,7 +528,7 @@ void core_step(struct core *core, const struct event *event)
     assert(core->self.is_booted || event->kind == EVENT_BOOT);
     if (core->self.clock.is_restarting)
         return;
-    core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_backlog(core)};
+    core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_leftover_work(core)};
     core->self.now_ms = event->now_ms;
     core->self.boottime_ns = event->boottime_ns;
     clock_advance(&core->ingest, event->wall_ms);
@@ -571,10 +575,11 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, paths_deadline_ms(&core->net));
     if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
-    if (has_backlog(core) || completions_has_pending(&core->sources))
+    if (has_leftover_work(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(housekeeping_deadline_ms(core), runs_deadline_ms(&core->runs)));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
+    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));

@@ -25,6 +25,7 @@
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/triggers.h"
 
 #include <stdlib.h>
 
@@ -53,6 +54,7 @@ static void connect(struct core *core)
     core->schedule.permits = &core->groups.permits;
     voter_init(&core->voter, &core->net, &core->jobs);
     core->schedule.voter = &core->voter;
+    triggers_init(&core->schedule);
 }
 
 struct core *core_new(void)
@@ -94,6 +96,8 @@ void core_free(struct core *core)
     free(core->sources.stored_joins.keys);
     summaries_deinit(&core->sources.summaries);
     health_deinit(&core->sources.health);
+    backlogs_deinit(&core->schedule.backlogs);
+    custom_events_deinit(&core->sources.custom_events);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
@@ -102,6 +106,7 @@ void core_free(struct core *core)
     departed_deinit(&core->ingest.departed);
     held_deinit(&core->ingest.held);
     ledger_writer_deinit(&core->ledger.writer);
+    timer_queue_deinit(&core->self.timers);
     zones_deinit(&core->self.zones);
     quarantine_deinit(&core->self.quarantine);
     member_events_deinit(&core->sources.member_events);

@@ -41,6 +41,11 @@ enum effect_write_kind {
     // has that due time or has pruned it
     EFFECT_WRITE_OMITTED,
     EFFECT_WRITE_FORGET, // delete all history and output of `job`, finished or not
+    // These three take a row of the backlog in `value` (ledger/backlog_row.h). Storing an outcome deletes its
+    // row too.
+    EFFECT_WRITE_BACKLOG, // store the row, unless its run has a result
+    EFFECT_WRITE_BACKLOG_DROP,
+    EFFECT_WRITE_BACKLOG_DROP_LANE,
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -99,6 +104,9 @@ enum effect_query_kind {
     // The results of their due times come before them, and the skip records after them.
     EFFECT_QUERY_OPEN,
     EFFECT_QUERY_SPACE, // returns one row of three u64: database size, size limit and free disk space
+    // Returns the next `from` rows of the backlog that follow the one in `ids` in its lane, as lists. A last
+    // list holds the number of further rows, as a u64.
+    EFFECT_QUERY_BACKLOG,
 };
 
 struct effect_query {

@@ -632,3 +632,15 @@ bool attempts_is_event(const struct attempts_key *key)
 {
     return key->trigger != OCCURRENCE_RUN_REQUEST && key->due_ms == 0 && !hash_is_zero(&key->cause);
 }
+
+bool attempts_was_busy(const struct attempt_table *table, const struct attempts_key *except, int64_t at_ms)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        const struct attempts_row *due = &table->items[i];
+        if (due->attempt_count && due->earliest_claim_ms <= at_ms &&
+            (due->settled_ms > at_ms || !is_settled(due, at_ms)) &&
+            !hash_equal(&due->key.cause, &except->cause))
+            return true;
+    }
+    return false;
+}

@@ -202,4 +202,7 @@ bool attempts_was_running(const struct attempt_table *table, const struct run_id
 bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
                            const struct ledger_epoch *epoch);
 
+// Returns true if a run other than `except` had been claimed and had not ended at wall time `at_ms`.
+bool attempts_was_busy(const struct attempt_table *table, const struct attempts_key *except, int64_t at_ms);
+
 #endif

@@ -168,3 +168,15 @@ bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct
 {
     return run->attempt != attempt ? run->attempt < attempt : memcmp(&run->id, id, sizeof *id) < 0;
 }
+
+bool row_decode(struct arena *arena, struct event_row *row)
+{
+    struct envelope envelope;
+    struct row_list list;
+    if (envelope_parse(row->envelope, &envelope) || row_list_decode(&envelope, arena, &list) ||
+        row->index >= list.count)
+        return false;
+    row->signer = envelope.signer;
+    row_list_get(&list, row->index, row);
+    return true;
+}

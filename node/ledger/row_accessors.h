@@ -66,4 +66,8 @@ bool row_single(const struct event_row *row, uint32_t position, struct event_row
 // Defines the order of an occurrence's runs: by attempt number, then by run id.
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id);
 
+// Fills in a ledger row of which only the envelope, its id and the index are set. Does not verify the
+// signature. The row points into `arena`. Returns false if the record is malformed.
+bool row_decode(struct arena *arena, struct event_row *row);
+
 #endif

@@ -399,6 +399,7 @@ static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_ANY(410, struct control_queue_entry, key_slots),
     CODEC_ANY(411, struct control_queue_entry, is_slot_reserved),
     CODEC_ANY(412, struct control_queue_entry, awaits_votes),
+    CODEC_REASON(413, struct control_queue_entry, waits_for),
 };
 
 // Maximum number of counters in the metrics received from another node. It leaves space for later versions to

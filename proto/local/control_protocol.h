@@ -448,6 +448,7 @@ struct control_queue_entry { // one entry in a node's run queue
     uint32_t group_limit, group_held;
     // Node whose reply the concurrency group's owner needs before it lets any run of the group start, or ""
     char group_awaited[NAME_SIZE];
+    const char *waits_for; // packed reason if the run is not in the node's run queue yet, otherwise empty
     uint32_t key_slots;    // slot limit of the signer's key if the run is waiting because of it, otherwise 0
     bool is_slot_reserved; // the run is waiting because the last slot is reserved for keys without limits
     bool awaits_votes;     // the run is at-most-once and is waiting for a majority of the voters

@@ -197,7 +197,7 @@ static void offset(struct wire *wire, struct frame *frame)
 static void batch(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->batch, 1);
-    wire_check(wire, frame->batch <= FRAME_BATCH_KEPT);
+    wire_check(wire, frame->batch <= FRAME_BATCH_CANCELLED);
 }
 
 static void data(struct wire *wire, struct frame *frame)

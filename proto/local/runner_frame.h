@@ -93,7 +93,8 @@ enum frame_batch { // how far the run for a batch of changed files has come, as 
     FRAME_BATCH_WAITING,
     FRAME_BATCH_STARTED, // an attempt is running, or was lost with the agent
     FRAME_BATCH_ENDED,
-    FRAME_BATCH_KEPT, // settled without a success, and kept for `katydid retry`
+    FRAME_BATCH_KEPT,      // settled without a success, and kept for `katydid retry`
+    FRAME_BATCH_CANCELLED, // stands for all waiting lines of the stream whose definition is named
 };
 
 // A node's joining, leaving or death, as observed by the node that schedules the job.

@@ -152,6 +152,14 @@
     ROW(DID_YOU_MEAN, OTHER, "did you mean {guess}?") \
     ROW(NO_NODE_LEFT, NO_NODE, "no eligible node is left for the run") \
     /* Occurrences that did not run */ \
+    ROW(WAITS_FOR_TURN, OTHER, "the job's earlier runs") \
+    ROW(WAITS_FOR_RATE, OTHER, "the job's rate limit") \
+    ROW(WAITS_FOR_TIME, OTHER, "the end of its delay") \
+    ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
+    ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
+    ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \
+    ROW(BOOT_EXPIRED, OTHER, "the job could not run within an hour of the boot") \
+    ROW(STREAM_LINES_CANCELLED, OTHER, "waiting lines were cancelled: {count:number}") \
     ROW(BUSY_QUEUED, BUSY, "busy: the previous run was still queued") \
     ROW(BUSY_RUNNING, BUSY, "busy: the previous run had not finished") \
     ROW(REPLACED, OTHER, "replaced by a later run while queued") \

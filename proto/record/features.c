@@ -2,7 +2,7 @@
 
 #include "proto/record/definition.h"
 
-static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
+static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN, FEATURES_BACKLOG,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
@@ -27,8 +27,9 @@ struct features features_of_build(void)
     return features;
 }
 
-static bool has_tag(const struct features *features, uint32_t tag)
+bool features_has(const struct features *features, const char *name)
 {
+    const uint32_t tag = tag_of(name);
     for (size_t i = 0; i < COUNT_OF(features->tags); i++)
         if (features->tags[i] == tag)
             return true;
@@ -38,7 +39,7 @@ static bool has_tag(const struct features *features, uint32_t tag)
 const char *features_find_missing(const struct features *features, const struct definition *definition)
 {
     for (size_t i = 0; i < definition->need_count; i++)
-        if (!has_tag(features, tag_of(definition->needs[i])))
+        if (!features_has(features, definition->needs[i]))
             return definition->needs[i];
     return NULL;
 }

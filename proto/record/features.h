@@ -6,11 +6,13 @@
 #ifndef PROTO_RECORD_FEATURES_H
 #define PROTO_RECORD_FEATURES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct definition;
 
 #define FEATURES_BINARY_STDIN "binary-stdin" // since 1.0.1: definition.binary_input
+#define FEATURES_BACKLOG      "backlog"      // since 1.1: the runner has no default rate for dependent jobs
 
 enum { FEATURES_COUNT_MAX = 32 };
 
@@ -20,6 +22,7 @@ struct features {
 };
 
 struct features features_of_build(void);
+bool features_has(const struct features *features, const char *name);
 // Returns the first feature that the definition needs and `features` lacks, or NULL. The result points into
 // the definition.
 const char *features_find_missing(const struct features *features, const struct definition *definition);

@@ -23,9 +23,9 @@ def modules(prefix, names):
 # Some features keep their state in a low module and their handlers in a high one, so they are listed twice.
 ORDER = [
     *modules("node", "core/event+core/effect calendar+calendar/text core/queue ledger"),
-    *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions job groups voting "
+    *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions job backlog/backlog groups voting "
                           "replication query/pending_answer+query/subscriptions "
-                          "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler triggers+alerts "
+                          "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler backlog+triggers+alerts "
                           "ownership ingest+clock+join+query api+query/peer_reply_gathering handlers+clone+core+core_setup+core_state"),
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust secrets masking exec conditions watch authorize upgrade loop"),

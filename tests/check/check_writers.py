@@ -21,7 +21,7 @@ WRITERS = {
     "trigger_state": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "trigger_state.behind_ms": ["node/core/scheduler/concurrency_policy.c"],
     "trigger_drops": ["node/core/triggers/dropped_causes.c"],
-    "trigger_waiting": ["node/core/triggers/dropped_causes.c"],
+    "job.backlog": ["node/core/backlog/backlog.c"],
     "trigger_fill_in": ["node/core/triggers/interval_fill_in.c"],
     "job": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "job.run_count": ["node/core/run/local_runs.c"],

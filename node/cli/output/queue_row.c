@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base/name_validation.h"
+#include "proto/reason/reason.h"
 
 const char *queue_row_state(const struct control_queue_entry *run)
 {
@@ -65,18 +66,20 @@ static struct queue_row_sentence describe_key_limit(const struct control_queue_e
     return sentence;
 }
 
-static struct queue_row_sentence describe_votes(const struct control_queue_entry *run)
+static struct queue_row_sentence describe_wait(const struct control_queue_entry *run, const char *awaited)
 {
     struct queue_row_sentence sentence;
-    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for a majority of the voters",
-             print_duration((int64_t)run->waited_ms).text);
+    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for %.100s",
+             print_duration((int64_t)run->waited_ms).text, awaited);
     return sentence;
 }
 
 struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *run, int64_t now_ms)
 {
     if (run->awaits_votes)
-        return describe_votes(run);
+        return describe_wait(run, "a majority of the voters");
+    if (reason_code(run->waits_for))
+        return describe_wait(run, reason_text(run->waits_for).text);
     if (run->group[0])
         return describe_group(run);
     if (run->key_slots || run->is_slot_reserved)
@@ -133,6 +136,8 @@ struct print_text queue_row_behind(const struct control_queue_entry *run)
 {
     if (run->awaits_votes)
         return print_format("voters");
+    if (reason_code(run->waits_for))
+        return print_format("%s", reason_text(run->waits_for).text);
     if (run->group[0])
         return print_format("group %s", run->group);
     if (run->key_slots || run->is_slot_reserved)

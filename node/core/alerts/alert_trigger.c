@@ -345,7 +345,8 @@ static void send_alerts(struct scan *scan, bool is_first_try)
             continue;
         }
         const struct hash cause = alert_encode(&alert);
-        scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
+        const struct attempts_key key = cause_key(scan->schedule->sources, scan->job, scan->trigger, &cause);
+        scan->in_flight_count += schedule_fire(scan->schedule, scan->job, &key);
     }
 }
 

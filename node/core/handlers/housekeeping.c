@@ -26,11 +26,10 @@
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/link_monitor.h"
-#include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/interval_fill_in.h"
-#include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/record/transient_job.h"
@@ -119,6 +118,7 @@ static void maintain_job(struct core *core, struct job *job)
     settlement_tick_job(&core->ingest, job);
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
+    cause_keep_runs(&core->sources, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     write_cursors(core, job);
     suspension_tick(&core->schedule, job);
@@ -182,7 +182,6 @@ static void start_round(struct core *core)
     ledger_apply_tick(&core->ingest);
     retired_tick(&core->ingest);
     departed_tick(&core->ingest);
-    manual_runs_tick(&core->schedule);
     api_missed_tick(&core->api);
     api_unstarted_tick(&core->api);
     remote_dispatch_tick(&core->schedule);
@@ -195,7 +194,6 @@ static void start_round(struct core *core)
                                 .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
     if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
-        dependency_trigger_note_waiting(&core->schedule);
         retention_tick(&core->ledger);
         prune(core);
     }

@@ -33,6 +33,9 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         if (row->kind != EVENT_ROW_CLAIM)
             ledger_apply_late(&core->ingest, row, LATE_CLAIMS_DISK);
         return;
+    case QUERY_BACKLOG:
+        backlog_on_row(&core->schedule.backlogs, query, row->is.list);
+        return;
     case QUERY_TAKEOVER:
         (void)takeover_row(&core->takeovers, query, row);
         return;
@@ -75,6 +78,9 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_OPEN_CLAIMS:
     case QUERY_OUTCOMES:
+        return;
+    case QUERY_BACKLOG:
+        backlog_on_rows_done(&core->schedule.backlogs, query, failed);
         return;
     case QUERY_TAKEOVER:
         (void)takeover_rows_done(&core->takeovers, query);

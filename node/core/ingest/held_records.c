@@ -66,15 +66,9 @@ void held_add(struct held_records *held, const struct jobs *jobs, const struct e
 // Decodes the row again. Its signature was verified before it was held.
 static bool read_row(const struct held_row *item, struct arena *arena, struct event_row *ret)
 {
-    struct envelope envelope;
-    struct row_list list;
     *ret = (struct event_row){
-        .envelope = buffer_view(&item->envelope), .record = item->record, .signer = item->signer};
-    if (envelope_parse(ret->envelope, &envelope) || row_list_decode(&envelope, arena, &list) ||
-        item->index >= list.count)
-        return false;
-    row_list_get(&list, item->index, ret);
-    return true;
+        .envelope = buffer_view(&item->envelope), .record = item->record, .index = item->index};
+    return row_decode(arena, ret);
 }
 
 void held_release(struct held_records *held, const struct jobs *jobs,

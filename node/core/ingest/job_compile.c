@@ -12,6 +12,7 @@
 #include "node/calendar/join_window.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/retired_schedules.h"
@@ -36,7 +37,6 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
-#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
@@ -253,10 +253,12 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     }
     ingest->sources->completions.is_stale |=
         has_upstream || had_upstream || job->spec.has_dependencies || job->spec.had_dependencies;
+    ingest->sources->custom_events.is_index_stale |= job->spec.has_event_trigger;
     job->spec.had_dependencies = had_upstream;
     job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
-    health_set_channel(ingest->sources, job, definition && due_count_kind(definition, DEFINITION_ALERT));
+    job->spec.has_alert_trigger = definition && due_count_kind(definition, DEFINITION_ALERT);
+    health_set_channel(ingest->sources, job, job->spec.has_alert_trigger);
 }
 
 // Forgets the tasks that other nodes have claimed for themselves. They passed for tasks of a rollout, and a
@@ -486,7 +488,11 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     webhooks_on_job(&ingest->sources->webhooks, job);
     int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX) {
-        dropped_end_schedule(ingest->schedule, job, !row->active || row->incarnation != job->incarnation);
+        const bool is_deleted = !row->active || row->incarnation != job->incarnation;
+        const bool keeps_owner =
+            !is_deleted && job->spec.is_per_node ==
+                               (table_definition(&ingest->self->table, row)->spread == DEFINITION_SPREAD_ALL);
+        backlog_end_schedule(ingest->schedule, job, is_deleted, keeps_owner);
         suspension_end(ingest->schedule, job, end_ms);
     }
     if (!row->active) {

@@ -41,7 +41,6 @@ void jobs_free_triggers(struct job *job)
     for (size_t i = 0; i < job->trigger_count; i++) {
         jobs_clear_trigger(&job->triggers[i]);
         free(job->triggers[i].warning);
-        free(job->triggers[i].waiting.items);
     }
     free(job->triggers);
     job->triggers = NULL;

@@ -36,19 +36,9 @@ struct features;
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
     struct skip_range range;
+    uint64_t limited_ms;  // monotonic time at which a run last waited for the rate limit
     uint64_t throttle_ms; // the trigger's settings at the last drop; an edit may have replaced them since
     uint32_t rate;
-};
-
-struct trigger_waiting_cause {
-    struct hash cause;
-    int64_t at_ms; // wall time at which it arose
-};
-
-// The causes that had no run yet at the trigger's last scan. Written by triggers/dropped_causes.c.
-struct trigger_waiting {
-    struct trigger_waiting_cause *items; // owned; sorted by cause
-    size_t count, capacity;
 };
 
 struct trigger_fill_in { // written by triggers/interval_fill_in.c
@@ -83,7 +73,6 @@ struct trigger_state {
     struct trigger_join *join; // owned; NULL for other triggers, and while the job's zone is missing
     struct cursor cursor;
     struct trigger_drops drops;
-    struct trigger_waiting waiting;
     struct trigger_fill_in fill_in;
     char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
 };
@@ -102,7 +91,9 @@ struct jobs_pending {
     uint64_t taken_ms; // monotonic time since which the votes are known to be another node's, or 0
     // If waiting for a start condition: earliest wall time at which the attempt could have started
     int64_t ready_ms;
-    int64_t start_ms;          // wall time to start at: the due time, or later for a retry
+    int64_t start_ms; // wall time to start at: the due time, or later for a retry
+    int64_t
+        caused_ms; // wall time of its cause, by which the job's runs are ordered; 0 for a calendar's due time
     uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
@@ -179,6 +170,7 @@ struct job_spec {
     bool has_cron;            // a trigger, window or blackout has a cron expression
     bool awaits_compile;      // left for jobs_compile_deferred()
     bool has_webhook;
+    bool has_alert_trigger;
     bool has_dependencies; // at least one trigger depends on other jobs (sources/job_completions.h)
     bool had_dependencies; // a version that was recently replaced had such a trigger
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
@@ -239,10 +231,8 @@ struct job_events {
     // Serial number of the last processed result of the jobs that this job depends on
     // (sources/job_completions.h)
     uint64_t upstream_serial;
-    // Monotonic time at which to look again at the results that wait for the rate limit, or 0 if none does
-    uint64_t rescan_ms;
-    int64_t waiting_since_ms; // end of the oldest upstream result that has no run yet, or 0
-    bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
+    uint64_t copied_serial; // the same for this node as a replica
+    bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
 };
 
 struct job_skips { // the runs that were skipped against the operator's intent since the job last ran
@@ -329,6 +319,7 @@ struct job {
     struct trigger_state *triggers; // owned, in the order of the definition
     size_t trigger_count;
     struct job_events events;
+    struct backlog *backlog; // owned by backlog/backlog.h; NULL if no run waits for its claim
     struct job_pending_list pending;
     struct attempt_table attempts; // recent occurrences and their attempts
     struct job_late_claims late;

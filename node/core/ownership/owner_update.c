@@ -102,6 +102,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         own_per_node(takeovers, job);
         job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);
+        if (job->ownership.role != OWNER_STATE_OWNER)
+            triggers_list(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }
@@ -127,6 +129,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)
         triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died
+    else
+        triggers_list(takeovers->schedule, job);
     if (job->ownership.role == OWNER_STATE_NONE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);

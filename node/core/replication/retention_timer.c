@@ -25,16 +25,14 @@ static bool is_long_deleted(const struct ledger *ledger, const struct table_job 
                                             clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
 }
 
-// Returns the time from which waiting work depends on the job's history, or 0. Only the record of a failure
-// tells the next owner about its retry, and only complete records show that an upstream result has had no
-// run.
+// Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
+// the failure tells the next owner about that retry (ledger/retry_backoff.h).
 static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
 {
     const int64_t expired_ms =
         ledger->self->wall_ms - INT64_C(2) * 24 * 3600 * 1000; // a day each to wait and to run
     const struct definition *definition = job ? jobs_definition(ledger->jobs, job) : NULL;
-    int64_t oldest_ms =
-        job && job->events.waiting_since_ms ? job->events.waiting_since_ms - CLOCK_HORIZON_MS : INT64_MAX;
+    int64_t oldest_ms = INT64_MAX;
     for (size_t i = 0; definition && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);

@@ -96,29 +96,50 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
 }
 
 // Returns the concurrency policy that applies to this attempt. Catch-up runs are queued rather than skipped.
-// By default so are event-triggered runs, because no later due time would make up for them. Their retries
-// always are.
+// By default so are manual and triggered runs, because no later due time would make up for them. Their
+// retries always are.
 static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
                                       const struct jobs_pending *pending)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     if (attempts_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
         return DEFINITION_BUSY_QUEUE;
-    if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
+    if (pending->caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
+        return DEFINITION_BUSY_QUEUE;
+    if (!pending->caused_ms && count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
                  (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
+                 (pending->caused_ms && !schedule_count_active(schedule, job)) || // it follows a retry
                  runs_backfill_only(schedule, job) || vote_wait_is_behind(schedule, job) ||
                  is_catching_up(schedule, job, pending);
-    bool is_event = busy == DEFINITION_BUSY_DEFAULT && attempts_is_event(&pending->key) &&
-                    pending->cause != FRAME_SCHEDULED;
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
-    return skips && (waits || is_event) ? DEFINITION_BUSY_QUEUE : busy;
+    return skips && waits ? DEFINITION_BUSY_QUEUE : busy;
+}
+
+// Returns true for a retry that would run after the run of a later cause, which replaces it.
+static bool is_overtaken(const struct schedule *schedule, const struct job *job,
+                         const struct jobs_pending *pending)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (pending->attempt == 1 || !pending->caused_ms || pending->key.due_ms ||
+        definition->busy != DEFINITION_BUSY_REPLACE || definition_parallel_count(definition) > 1)
+        return false;
+    const struct attempts_row *own = attempts_find(&job->attempts, &pending->key);
+    for (size_t i = 0; own && i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->earliest_claim_ms > own->earliest_claim_ms && !due->skip &&
+            !jobs_is_task(job, &due->key.target))
+            return true;
+    }
+    return false;
 }
 
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending)
 {
+    if (is_overtaken(schedule, job, pending))
+        return true;
     if (jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_REPLACE ||
         schedule_is_admitted(job, pending))
         return false;
@@ -165,4 +186,19 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
         job->triggers[pending->key.trigger].behind_ms = pending->key.due_ms;
     pending->cause = FRAME_QUEUED;
     return START_LATER;
+}
+
+bool concurrency_has_room(const struct schedule *schedule, const struct job *job, int64_t caused_ms)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    size_t ahead_count = 0;
+    if (definition->busy == DEFINITION_BUSY_SKIP || definition->busy == DEFINITION_BUSY_REPLACE ||
+        definition->wait_limit_ms)
+        return true;
+    for (size_t i = 0; i < job->pending.count; i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
+        ahead_count += other->caused_ms && other->caused_ms <= caused_ms && !other->key.due_ms &&
+                       (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
+    }
+    return ahead_count <= definition_parallel_count(definition);
 }

@@ -15,6 +15,7 @@
 #define NODE_CORE_SCHEDULER_CONCURRENCY_POLICY_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct job;
 struct jobs_pending;
@@ -31,5 +32,9 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
 // updated.
 enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
                                        struct jobs_pending *pending);
+
+// Returns true if a run whose cause arose at wall time `caused_ms` may be claimed: few claimed runs wait
+// ahead of it, or the job's settings keep their number small anyway.
+bool concurrency_has_room(const struct schedule *schedule, const struct job *job, int64_t caused_ms);
 
 #endif

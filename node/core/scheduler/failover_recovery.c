@@ -48,18 +48,29 @@ static bool targets_due(const struct run_request *request, const struct attempts
     return run_id_equal(&request->run, &(struct run_id){{0}}) || attempts_find_attempt(due, &request->run);
 }
 
-bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
-                           const struct attempts_row *due, int64_t since_ms)
+static bool has_cancellation(const struct schedule *schedule, const struct job *job,
+                             const struct attempts_row *due, uint64_t since)
 {
     for (const struct table_run_request *row = NULL;
          (row = table_next_request_of(&schedule->self->table, job->name, row));) {
         const struct run_request *request = &row->body;
         if (request->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
             recovery_targets_self(schedule, request) && request->incarnation == job->incarnation &&
-            targets_due(request, due) && stamp_wall_ms(request->stamp) >= since_ms)
+            targets_due(request, due) && request->stamp >= since)
             return true;
     }
     return false;
+}
+
+bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_row *due, int64_t since_ms)
+{
+    return has_cancellation(schedule, job, due, stamp_of_wall_ms(since_ms));
+}
+
+bool recovery_cancels_cause(const struct schedule *schedule, const struct job *job, uint64_t stamp)
+{
+    return has_cancellation(schedule, job, &(struct attempts_row){0}, stamp);
 }
 
 struct plan { // how to recover one due time
@@ -119,6 +130,9 @@ static bool is_lost(const struct schedule *schedule, const struct job *job, cons
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct attempts_key *key = &plan->key;
+    // A run that had to wait for an earlier one keeps its place for as long as it may stay in the queue.
+    if (!key->due_ms && plan->open && attempts_was_busy(&job->attempts, key, plan->since_ms))
+        return DEFINITION_WAIT_LIMIT_MS_MAX;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled && run_version_is_of_schedule(job, key);
     // An at-most-once run waits for a majority for as long as its event or request is valid.
@@ -303,6 +317,8 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
         pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
         pending.cause = FRAME_QUEUED;
     }
+    if (cause == FRAME_MANUAL && attempts_was_busy(&job->attempts, &plan->key, plan->since_ms))
+        pending.cause = FRAME_QUEUED; // the runner accepts that after the request has expired
     schedule_attempt(schedule, job, &pending);
 }
 

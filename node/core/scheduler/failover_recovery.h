@@ -41,4 +41,8 @@ bool recovery_is_cancelled(const struct schedule *schedule, const struct job *jo
 bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,
                             const struct attempts_key *key);
 
+// Returns true if the job's runs were cancelled at or after `stamp`. A cancellation is a high-water mark: it
+// covers every earlier cause, whenever that arrives.
+bool recovery_cancels_cause(const struct schedule *schedule, const struct job *job, uint64_t stamp);
+
 #endif

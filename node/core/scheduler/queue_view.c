@@ -20,21 +20,33 @@ static bool is_voting(const struct schedule *schedule, const struct run *run)
     return job && job->spec.is_at_most_once && run->entry && run->entry->state == QUEUE_RUNNING;
 }
 
-static bool is_between_rounds(const struct jobs_pending *pending)
+// Returns true for a claimed run that is due but not in the run queue: it waits for votes, or for its job's
+// earlier runs.
+static bool is_held_back(const struct jobs_pending *pending)
 {
-    return pending->awaits_votes && !pending->entry;
+    return !pending->entry &&
+           (pending->awaits_votes || (pending->cause == FRAME_QUEUED && !pending->is_held));
 }
 
-static void count_vote_waits(const struct schedule *schedule, struct control_queue *summary)
+static size_t count_lanes(const struct job *job)
+{
+    return job->backlog && backlog_is_responsible(job) ? job->backlog->lane_count : 0;
+}
+
+static void count_outside_queue(const struct schedule *schedule, struct control_queue *summary)
 {
     for (size_t i = 0; i < schedule->runs->count; i++)
         if (is_voting(schedule, schedule->runs->items[i])) {
             summary->running--;
             summary->waiting++;
         }
-    for (size_t i = 0; i < schedule->jobs->count; i++)
-        for (size_t k = 0; k < schedule->jobs->items[i]->pending.count; k++)
-            summary->waiting += is_between_rounds(&schedule->jobs->items[i]->pending.items[k]);
+    for (size_t i = 0; i < schedule->jobs->count; i++) {
+        const struct job *job = schedule->jobs->items[i];
+        for (size_t k = 0; k < job->pending.count; k++)
+            summary->waiting += is_held_back(&job->pending.items[k]);
+        for (size_t k = 0; k < count_lanes(job); k++)
+            summary->waiting += (uint32_t)(job->backlog->lanes[k].count + job->backlog->lanes[k].tail_count);
+    }
 }
 
 static void show_vote_wait(const struct schedule *schedule, int64_t ready_ms, struct control_queue_entry *row)
@@ -64,7 +76,7 @@ static void emit_summary(const struct schedule *schedule, const struct queue_vie
                      .waiting = (uint32_t)(queue->waiting_count + queue->gated.count)}};
     for (size_t i = 0; i < schedule->jobs->count; i++)
         reply.is.queue.jobs_owned += schedule->jobs->items[i]->ownership.role == OWNER_STATE_OWNER;
-    count_vote_waits(schedule, &reply.is.queue);
+    count_outside_queue(schedule, &reply.is.queue);
     view->emit(view->context, &reply);
 }
 
@@ -160,6 +172,7 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .is_guess = item->is_guess,
                            .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
                            .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),
+                           .waits_for = "",
                            .behind = item->behind ? job_name_of(item->behind) : "",
                            .behind_priority = item->behind ? item->behind->params.priority : 0}};
     fill_run(schedule, entry, &reply.is.queue_entry);
@@ -169,25 +182,50 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
     view->emit(view->context, &reply);
 }
 
-// Lists up to `limit` runs of the job that are between two rounds of voting. Returns their number.
-static uint32_t emit_vote_waits(const struct schedule *schedule, const struct queue_view *view,
-                                const struct job *job, uint32_t limit)
+// `wait` is REASON_NONE for a run that waits for votes.
+static void emit_held(const struct schedule *schedule, const struct queue_view *view, const struct job *job,
+                      const struct jobs_pending *pending, enum reason_code wait)
+{
+    const struct reason reason = wait ? reason_make(wait) : (struct reason){0};
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_QUEUE_ENTRY,
+        .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                           .job = job->name,
+                           .priority = definition_priority(jobs_definition(schedule->jobs, job)),
+                           .length_from = CONTROL_LENGTH_UNKNOWN,
+                           .waits_for = reason.packed,
+                           .behind = ""}};
+    fill_pending(schedule, job, pending, &reply.is.queue_entry);
+    show_vote_wait(schedule,
+                   !wait                ? pending->ready_ms
+                   : pending->caused_ms ? pending->caused_ms
+                                        : pending->start_ms,
+                   &reply.is.queue_entry);
+    reply.is.queue_entry.awaits_votes = !wait;
+    view->emit(view->context, &reply);
+}
+
+// Lists up to `limit` runs of the job that are held back, and then the head of its backlog. Returns their
+// number.
+static uint32_t emit_outside_queue(const struct schedule *schedule, const struct queue_view *view,
+                                   const struct job *job, uint32_t limit)
 {
     uint32_t count = 0;
     for (size_t i = 0; job->row && count < limit && i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
-        if (!is_between_rounds(pending))
+        if (!is_held_back(pending))
             continue;
-        struct control_reply reply = {
-            .kind = CONTROL_REPLY_QUEUE_ENTRY,
-            .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
-                               .job = job->name,
-                               .priority = definition_priority(jobs_definition(schedule->jobs, job)),
-                               .behind = ""}};
-        fill_pending(schedule, job, pending, &reply.is.queue_entry);
-        show_vote_wait(schedule, pending->ready_ms, &reply.is.queue_entry);
-        view->emit(view->context, &reply);
+        emit_held(schedule, view, job, pending, pending->awaits_votes ? REASON_NONE : REASON_WAITS_FOR_TURN);
         count++;
+    }
+    for (size_t i = 0; i < count_lanes(job); i++) {
+        const struct backlog_lane *lane = &job->backlog->lanes[i];
+        for (size_t k = 0; count < limit && k < lane->count; k++, count++) {
+            const struct backlog_row *row = &lane->head[k].row;
+            const struct jobs_pending run = {
+                .key = row->key, .attempt = 1, .caused_ms = stamp_wall_ms(row->stamp)};
+            emit_held(schedule, view, job, &run, lane->wait);
+        }
     }
     return count;
 }
@@ -228,5 +266,5 @@ void queue_view_list(const struct schedule *schedule, const struct queue_view *v
         emit_entry(schedule, view, &(struct forecast_item){.entry = entry});
     for (size_t i = 0; i < schedule->jobs->count; i++)
         if (!view->job[0] || schedule->jobs->items[i] == job)
-            left -= emit_vote_waits(schedule, view, schedule->jobs->items[i], left);
+            left -= emit_outside_queue(schedule, view, schedule->jobs->items[i], left);
 }

@@ -388,6 +388,7 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
         if (!run)
             queue_remove(&schedule->jobs->queue, entry);
     }
+    backlog_wake(&schedule->backlogs, job, 0);
     schedule_job(schedule, job);
     return run;
 }
@@ -405,6 +406,7 @@ void schedule_wake(struct schedule *schedule, struct job *job)
         vote_wait_for_causes(schedule, job);
         admit_pending(schedule, job);
         fanout_advance(schedule, job);
+        backlog_wake(&schedule->backlogs, job, 0);
     }
     schedule_job(schedule, job);
 }
@@ -431,17 +433,16 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
     schedule_job(schedule, job);
 }
 
-bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
+bool schedule_fire(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
-    const struct attempts_key key = cause_key(schedule->sources, job, trigger, cause);
-    if (!schedule_can_claim(schedule, job) || attempts_is_handled(&job->attempts, &key))
+    if (!schedule_can_claim(schedule, job) || attempts_is_handled(&job->attempts, key))
         return false;
-    const struct jobs_pending pending = {.key = key,
+    const struct jobs_pending pending = {.key = *key,
                                          .attempt = 1,
                                          .start_ms = schedule->self->wall_ms,
-                                         .cause = (uint8_t)cause_kind(schedule->sources, job, &key)};
-    event_log_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
-                  cause_explain(schedule->sources, job, &key).packed);
+                                         .cause = (uint8_t)cause_kind(schedule->sources, job, key)};
+    event_log_add(schedule->self, job, key, REASON_LOG_TRIGGERED,
+                  cause_explain(schedule->sources, job, key).packed);
     schedule_attempt(schedule, job, &pending);
     schedule_job(schedule, job);
     return true;

@@ -13,6 +13,7 @@
 #ifndef NODE_CORE_SCHEDULER_SCHEDULE_H
 #define NODE_CORE_SCHEDULER_SCHEDULE_H
 
+#include "node/core/backlog/backlog.h"
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/poison_guard.h"
@@ -58,6 +59,8 @@ struct schedule {
     struct dispatch dispatch;
     struct remote_dispatch remote;
     struct task_backlog tasks;
+    struct backlogs backlogs;
+    const struct backlog_source *const *backlog_sources; // see backlog/backlog_admission.h
     // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit
     // breaker.
     struct self_pause_reading *breaker_reads;
@@ -114,10 +117,9 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 // Claims a manual run that starts no earlier than `at_ms`. `id` is the record id of the run request.
 void schedule_run_request(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
-// Claims and starts a run for an event that has triggered the job (triggers/triggers.h). Returns false if
-// that occurrence is already known, or if the job cannot start now. In the second case the event is found
-// again when the job's triggers are next checked.
-bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
+// Claims and starts the run for a trigger's cause. Returns false if the job cannot start now, or if that
+// occurrence is already known.
+bool schedule_fire(struct schedule *schedule, struct job *job, const struct attempts_key *key);
 
 // Tells the runner that the run for a batch of changed files is over. Unless `is_handled`, the runner offers
 // the files again under a new token. Otherwise it keeps them for `katydid retry`, unless `is_ok`.

@@ -137,6 +137,35 @@ static bool follows_vote(const struct job *job, const struct jobs_pending *pendi
     return false;
 }
 
+static int64_t claimed_ms(const struct job *job, const struct jobs_pending *pending)
+{
+    const struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
+    return due ? due->earliest_claim_ms : 0;
+}
+
+static bool is_before(const struct job *job, const struct jobs_pending *a, const struct jobs_pending *b)
+{
+    if (a->caused_ms != b->caused_ms)
+        return a->caused_ms < b->caused_ms;
+    return a->key.due_ms != b->key.due_ms ? a->key.due_ms < b->key.due_ms
+                                          : claimed_ms(job, a) < claimed_ms(job, b);
+}
+
+// Returns true if the attempt has to let the run of an earlier cause go first, even if that run waits for a
+// retry. The days of a backfill are ordered among themselves.
+static bool follows_cause(const struct definition *definition, const struct job *job,
+                          const struct jobs_pending *pending)
+{
+    if (!pending->caused_ms || pending->awaits_votes || definition->busy == DEFINITION_BUSY_REPLACE)
+        return false;
+    for (size_t i = 0; definition_parallel_count(definition) == 1 && i < job->pending.count; i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
+        if (other->caused_ms && !other->key.due_ms == !pending->key.due_ms && is_before(job, other, pending))
+            return true;
+    }
+    return backlog_is_rewinding(job);
+}
+
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
 {
     return job->ownership.is_executor || jobs_is_task(job, &pending->key.target);
@@ -165,7 +194,8 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
     }
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
     return count_active(schedule, job, false, limit) < limit &&
-           (pending->awaits_votes || !is_preceded(schedule, job, pending)) && !follows_vote(job, pending);
+           (pending->awaits_votes || !is_preceded(schedule, job, pending)) && !follows_vote(job, pending) &&
+           !follows_cause(jobs_definition(schedule->jobs, job), job, pending);
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at

@@ -20,6 +20,7 @@ enum query_owner {
     QUERY_CIRCUIT_BREAKER,
     QUERY_HEALTH,
     QUERY_METRICS,
+    QUERY_BACKLOG,
 };
 
 // Returns a new id for a disk query of the module `owner`. The id is unique within this process and is never

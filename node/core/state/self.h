@@ -15,6 +15,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/quarantine.h"
 #include "node/core/state/time_zones.h"
+#include "node/core/state/timer_queue.h"
 #include "node/core/state/verified_records.h"
 #include "proto/base/address.h"
 #include "proto/base/ids.h"
@@ -83,6 +84,7 @@ struct self {
 
     struct metrics metrics;
     struct outbox outbox;
+    struct timer_queue timers;
     uint64_t last_query; // counter for query ids
     uint64_t rejected;   // number of records and packets rejected since startup
     struct effort {      // work done for the current event; the simulator checks it against limits

@@ -319,6 +319,9 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     uint8_t topic = reader_u8(&reader);
     if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
         return false;
+    if (net->self->now_ms >= net->sync.continued_ms + SYNC_QUIET_MS)
+        net->sync.began_ms = net->self->now_ms;
+    net->sync.continued_ms = net->self->now_ms;
     if (topic == SYNC_TABLE && is_in_bulk(net) && !node_id_equal(from, &net->sync.bulk_sender))
         return true;
     struct reconcile_view view = view_of(net, (enum sync_topic)topic);
@@ -432,4 +435,18 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
         record.from = *from;
     if (!fleet_add_record(net->fleet, envelope, &record) && from)
         keep_waiting(net, from, envelope, true);
+}
+
+bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms)
+{
+    const uint64_t now_ms = net->self->now_ms, age_ms = (uint64_t)MAX_OF(net->self->wall_ms - at_ms, 0);
+    const uint64_t back_ms = now_ms - net->fleet->returned_ms, syncing_ms = now_ms - net->sync.began_ms;
+    if (back_ms < SYNC_RETURN_MS && age_ms > back_ms)
+        return net->self->directory.nodes.count > 1;
+    const int64_t reunion_ms = net->fleet->contacts.reunion_ms; // the end of a partition
+    if (now_ms < arrived_ms + SYNC_RETURN_MS && (int64_t)arrived_ms - SYNC_RETURN_MS < reunion_ms &&
+        age_ms > now_ms - arrived_ms + SYNC_QUIET_MS)
+        return true;
+    return now_ms < net->sync.continued_ms + SYNC_QUIET_MS && syncing_ms < SYNC_WAIT_MS_MAX &&
+           age_ms > syncing_ms + SYNC_QUIET_MS;
 }

@@ -18,7 +18,10 @@ enum {
     SYNC_RETRY_MS = 1000,                    // minimum interval between requests to one peer
     // A message with this many new job-table records counts as a bulk transfer
     SYNC_BULK_COUNT = BOUND(16, 2),
-    SYNC_BULK_MS = 150, // how long a bulk transfer suppresses table sync with other peers
+    SYNC_RETURN_MS = 5000,    // time for a sync to begin after this node has started or woken up
+    SYNC_QUIET_MS = 2000,     // a reconciliation is over after this long without a message
+    SYNC_WAIT_MS_MAX = 30000, // no run waits longer for one
+    SYNC_BULK_MS = 150,       // how long a bulk transfer suppresses table sync with other peers
 };
 
 struct sync_waiting {
@@ -34,7 +37,9 @@ struct sync {
     bool is_retrying;           // the waiting records are being retried, so none may be added
     struct node_id bulk_sender; // the peer that is sending us the table in bulk
     uint64_t bulk_until_ms;     // time until which the bulk transfer counts as active
-    uint64_t repair_bytes;      // repair bytes sent since startup
+    uint64_t began_ms,
+        continued_ms;      // monotonic times of the first and last message of the latest reconciliation
+    uint64_t repair_bytes; // repair bytes sent since startup
 };
 
 void sync_deinit(struct sync *sync);
@@ -67,6 +72,11 @@ bool sync_is_membership(struct bytes envelope);
 // or GOSSIP_NOT_VOUCHED.
 void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
                         uint64_t vouched_ms);
+
+// Returns true if this node is catching up on the time around the Unix time `at_ms`. The rest of the sync may
+// then bring a pause or cancellation of something from that time, or something that has to go first.
+// `arrived_ms` is the monotonic time at which this node learned of it.
+bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms);
 
 // Message handlers. Each returns false if the message is malformed.
 bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body);

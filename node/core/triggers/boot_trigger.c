@@ -34,25 +34,32 @@ void triggers_ready(struct schedule *schedule)
         triggers_watch_files(schedule, schedule->jobs->items[i]);
 }
 
-// Fires the job's boot triggers whose delay after the machine's boot has passed. If the job still cannot run
-// CAUSE_BOOT_MS later, it stops waiting, so that this node can record that all boot jobs were handled.
+// Lists the job's boot triggers whose delay has passed. The job awaits the boot until each has a claim or an
+// outcome.
 void triggers_scan_boot(struct schedule *schedule, struct job *job)
 {
-    const struct hash cause = boot_cause(schedule->sources->check.boot, &schedule->self->id);
-    bool is_waiting = false;
+    const struct self *self = schedule->self;
+    const struct hash cause = boot_cause(schedule->sources->check.boot, &self->id);
+    const int64_t ready_ms = self->wall_ms - (int64_t)(self->now_ms - self->booted_ms);
+    job->events.awaits_boot = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
-        if (trigger->kind != DEFINITION_BOOT)
+        const struct backlog_row row = {.kind = BACKLOG_BOOT,
+                                        .key = cause_key(schedule->sources, job, i, &cause),
+                                        .stamp = stamp_of_wall_ms(ready_ms),
+                                        .expires_ms =
+                                            ready_ms + (int64_t)trigger->delay_ms + CAUSE_BOOT_MS - 1,
+                                        .expired = REASON_CONST(BOOT_EXPIRED)};
+        if (trigger->kind != DEFINITION_BOOT || attempts_is_handled(&job->attempts, &row.key) ||
+            cause_ran_before_edit(job, &row.key))
             continue;
-        uint64_t delay_ms = trigger->delay_ms, ready_ms = schedule->self->now_ms - schedule->self->booted_ms;
-        if (schedule->self->boottime_ns / 1000000 < delay_ms)
-            is_waiting = true;
-        else if (schedule_can_claim(schedule, job))
-            (void)schedule_fire(schedule, job, i, &cause);
-        else
-            is_waiting |= ready_ms < delay_ms + CAUSE_BOOT_MS;
+        const bool has_expired = self->wall_ms > row.expires_ms;
+        job->events.awaits_boot |= !has_expired;
+        // Listing it any earlier would fix its expiry by a clock that may not be set yet
+        if (has_expired ||
+            (self->boottime_ns / 1000000 >= trigger->delay_ms && schedule_can_claim(schedule, job)))
+            backlog_add(&schedule->backlogs, job, row);
     }
-    job->events.awaits_boot = is_waiting;
 }
 
 // Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. If the

@@ -1,16 +1,15 @@
 #include "node/core/triggers/dependency_trigger.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/low_water_mark.h"
-#include "node/core/job/open_occurrences.h"
-#include "node/core/replication/catch_up_turns.h"
-#include "node/core/scheduler/blackout_skip.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/retried_task.h"
@@ -25,27 +24,13 @@
 
 #include <string.h>
 
-enum { RESCAN_MS = 5000 }; // how often results that wait for the rate limit are looked at again
+// Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
+enum { RATE_PERIOD_MS = 3600 * 1000 };
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job)
 {
     int64_t within_ms = definition_catch_up_ms(jobs_definition(schedule->jobs, job), INT64_MAX);
     return within_ms ? within_ms : 60 * 1000;
-}
-
-// Starts the run unless it is rate-limited or may have run elsewhere. The last upstream run that it needs
-// ended at `ended_ms`.
-static void fire(struct rate_scan *scan, const struct attempts_key *key, const struct completions_item *item,
-                 int64_t ended_ms)
-{
-    struct schedule *schedule = scan->schedule;
-    struct job *job = scan->job;
-    // The rate comes first, because results that it drops never get a record of their own. Listing them as
-    // open would have every later owner search the fleet for them.
-    if (rate_scan_admit(scan, key, item, ended_ms) &&
-        !open_hold_cause(schedule->jobs, job, key, ended_ms, ended_ms + window_ms(schedule, job)) &&
-        schedule_fire(schedule, job, key->trigger, &key->cause))
-        rate_scan_count(scan, key, item);
 }
 
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
@@ -66,32 +51,117 @@ static bool is_known_since(const struct schedule *schedule, const struct job *jo
     return job->attempts.count < JOBS_SETTLED_KEEP_COUNT && since_ms >= schedule->self->wall_ms - up_ms;
 }
 
-// Records the run as missed, because the catch-up window has closed: either before the upstream result
-// reached this node, or while no node could start the job.
-static void close_if_late(struct schedule *schedule, struct job *job, const struct attempts_key *key,
-                          const struct completions_item *item, int64_t ended_ms)
+// --- the backlog's view ---
+
+static uint64_t origin_of(const char *upstream)
 {
-    const bool has_arrived_late = item->arrived_ms - ended_ms >= window_ms(schedule, job);
-    const bool is_accounted_for =
-        !has_arrived_late && (ended_ms <= dropped_until_ms(&job->triggers[key->trigger]) ||
-                              blackout_reason(job, key->trigger, ended_ms));
-    if (ended_ms <= stamp_wall_ms(job->spec.since) || is_accounted_for ||
-        !is_known_since(schedule, job, ended_ms))
-        return;
-    if (ended_ms < evidence_horizon_ms(schedule->jobs, job)) {
-        (void)open_hold_cause(schedule->jobs, job, key, ended_ms, ended_ms + window_ms(schedule, job));
-        return;
+    static const uint8_t key[16]; // a collision only makes two jobs share a rate
+    return short_hash(key, bytes_of_text(upstream)) | 1;
+}
+
+static size_t count_recent(const struct schedule *schedule, const struct job *job,
+                           const struct backlog_row *row)
+{
+    const struct completions *store = &schedule->sources->completions;
+    const struct definition_trigger *trigger =
+        &jobs_definition(schedule->jobs, job)->triggers[row->key.trigger];
+    const int64_t since_ms = schedule->self->wall_ms - RATE_PERIOD_MS;
+    struct attempts_key key = row->key;
+    size_t count = 0;
+    if (!row->origin || (trigger->job_count == 1 && origin_of(trigger->jobs[0]) == row->origin))
+        return cause_count_since(job, key.trigger, since_ms);
+    for (size_t i = 0; i < store->count; i++) {
+        key.cause = store->items[i]->result.occurrence.hash;
+        const struct attempts_row *due = attempts_find(&job->attempts, &key);
+        count += due && due->earliest_claim_ms > since_ms &&
+                 origin_of(store->items[i]->occurrence.job) == row->origin;
     }
-    // No takeover reply reaches this far back, so a returning peer may yet send the records of the run
-    if (ended_ms < evidence_cause_horizon_ms(schedule->jobs, job) || catch_up_is_running(schedule->ledger)) {
-        open_note_waiting(job);
-        return;
+    return count;
+}
+
+// Returns true if an online node of the job has a version whose runner applies the default rate.
+static bool has_old_node(const struct schedule *schedule, const struct job *job)
+{
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));) {
+        const struct features *features = fleet_features(schedule->fleet, &node->id);
+        if (features && !features_has(features, FEATURES_BACKLOG) &&
+            fleet_is_counted(schedule->fleet, &node->id))
+            return true;
     }
-    const uint64_t late_ms = (uint64_t)(item->arrived_ms - ended_ms) / 1000 * 1000;
-    const struct reason reason =
-        has_arrived_late ? reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->occurrence.job, late_ms)
-                         : reason_make(REASON_UPSTREAM_EXPIRED, item->occurrence.job);
-    schedule_close(schedule, job, key, LEDGER_MISSED, reason.packed);
+    return false;
+}
+
+// Without a `rate` there is no limit. The default still applies in a cycle, which concurrent edits can
+// create.
+static size_t budget(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    const uint32_t given = jobs_definition(schedule->jobs, job)->rate;
+    if (!given && !completions_is_in_cycle(schedule->sources, job) &&
+        (job->spec.is_per_node || !has_old_node(schedule, job)))
+        return SIZE_MAX;
+    const size_t rate = given ? given : DEFINITION_RATE_DEFAULT;
+    return rate - MIN_OF(rate, count_recent(schedule, job, row));
+}
+
+static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    (void)schedule;
+    return !attempts_was_evicted(&job->attempts, &row->key) && !cause_ran_before_edit(job, &row->key);
+}
+
+static void restore(struct schedule *schedule, const struct backlog_row *row)
+{
+    completions_restore(schedule->sources, row->proof);
+}
+
+const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {
+    .is_paced = true, .is_due = is_due, .budget = budget, .restore = restore};
+
+// --- listing results ---
+
+// Returns true if a result from before the catch-up window is known to have neither a run nor a skip record.
+static bool lacks_outcome(const struct schedule *schedule, const struct job *job, uint16_t trigger,
+                          int64_t ended_ms, bool has_arrived_late)
+{
+    const bool is_counted = !has_arrived_late && (ended_ms <= dropped_until_ms(&job->triggers[trigger]) ||
+                                                  blackout_reason(job, trigger, ended_ms));
+    return ended_ms > stamp_wall_ms(job->spec.since) && !is_counted &&
+           is_known_since(schedule, job, ended_ms);
+}
+
+static void list_run(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
+                     const struct completions_view *view, const struct completions_found *found)
+{
+    CLEANUP(buffer_deinit) struct buffer proof = {0};
+    const struct completions_item *last = view->items[found->chosen[0]],
+                                  *repeated = retried_task_find(view, found->chosen[0]);
+    for (size_t i = 0; i < found->count; i++) {
+        const struct completions_item *item = view->items[found->chosen[i]];
+        completions_save(item, &proof);
+        last = item->result.ended_ms > last->result.ended_ms ? item : last;
+    }
+    if (repeated)
+        completions_save(repeated, &proof);
+    const int64_t ended_ms = last->result.ended_ms, expires_ms = ended_ms + window_ms(schedule, job);
+    const bool has_arrived_late = last->arrived_ms >= expires_ms,
+               is_late = ended_ms <= window_start_ms(schedule, job);
+    if (is_late &&
+        !(backlog_is_responsible(job) && lacks_outcome(schedule, job, of->index, ended_ms, has_arrived_late)))
+        return;
+    const struct reason expired = has_arrived_late
+                                      ? reason_make(REASON_UPSTREAM_ARRIVED_LATE, last->occurrence.job,
+                                                    (uint64_t)(last->arrived_ms - ended_ms) / 1000 * 1000)
+                                      : reason_make(REASON_UPSTREAM_EXPIRED, last->occurrence.job);
+    backlog_add(
+        &schedule->backlogs, job,
+        (struct backlog_row){.kind = BACKLOG_UPSTREAM,
+                             .key = cause_key(schedule->sources, job, of->index, &found->cause),
+                             .origin = of->trigger->all ? 0 : origin_of(last->occurrence.job),
+                             .stamp = stamp_of_wall_ms(ended_ms),
+                             .expires_ms = expires_ms,
+                             .last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX,
+                             .expired = expired.packed,
+                             .proof = buffer_view(&proof)});
 }
 
 // Returns true if the job of `result` has a fitting result with the same key, or is due again within that
@@ -148,14 +218,14 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
 }
 
 // Checks one result of an upstream job against each of `job`'s triggers.
-static void match_result(struct rate_scan *scan, const struct completions_view *view, size_t newest)
+static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
+                         size_t newest)
 {
-    struct schedule *schedule = scan->schedule;
-    struct job *job = scan->job;
     // The run for this result may have been evicted from memory or pruned, and must not be repeated
-    const bool is_forgotten = MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <=
-                                  job->attempts.forgotten_ms ||
-                              low_water_covers(schedule->jobs, job, view->results[newest].ended_ms);
+    if (MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <=
+            job->attempts.forgotten_ms ||
+        low_water_covers(schedule->jobs, job, view->results[newest].ended_ms))
+        return;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
         const struct completions_item *item = view->items[newest];
@@ -163,75 +233,39 @@ static void match_result(struct rate_scan *scan, const struct completions_view *
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
         if (!completions_find(&candidate, view, newest, &found)) {
-            if (!is_forgotten)
-                skip_untriggered(schedule, job, &candidate, view, newest);
+            skip_untriggered(schedule, job, &candidate, view, newest);
             continue;
         }
         const bool is_join = candidate.trigger->all;
         const int64_t ended_ms = completions_last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
-        if (is_forgotten && !rate_scan_has_waited(scan, &key))
-            continue;
         // A result that ends after its key is complete adds nothing
         if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
             cause_ran_before_edit(job, &key) || stored_joins_has_run(schedule->sources, job, i, &key.cause))
             continue;
         if (!is_join && !attempts_find(&job->attempts, &key) && retried_task_has_triggered(job, i, item))
             continue;
-        if (ended_ms <= window_start_ms(schedule, job))
-            close_if_late(schedule, job, &key, item, ended_ms);
-        else if (!blackout_skip_check(schedule, job, i, ended_ms))
-            fire(scan, &key, item, ended_ms);
+        list_run(schedule, job, &candidate, view, &found);
     }
 }
 
 void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 {
     JOBS_WORK_ON(schedule->jobs, job);
-    struct completions_view view;
-    uint64_t serial = schedule->sources->completions.serial;
-    struct rate_scan scan;
-    if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
-        !schedule_can_claim(schedule, job) || !stored_joins_recall(schedule->sources, job))
-        return;
-    completions_view_init(&view, schedule->sources, job);
-    rate_scan_init(&scan, schedule, job, window_ms(schedule, job));
-    for (size_t i = 0; i < view.count; i++)
-        if (view.items[i]->serial > job->events.upstream_serial && !view.items[i]->is_recalled)
-            match_result(&scan, &view, i);
-    completions_view_deinit(&view);
-    job->events.upstream_serial = scan.waiting_serial ? scan.waiting_serial - 1 : serial;
-    job->events.rescan_ms = scan.waiting_serial ? schedule->self->now_ms + RESCAN_MS : 0;
-    rate_scan_finish(&scan);
-}
-
-static int64_t oldest_waiting_ms(const struct schedule *schedule, const struct job *job)
-{
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct completions_found found;
-    completions_view_init(&view, schedule->sources, job);
-    for (size_t at = 0; at < view.count; at++) {
-        const int64_t ended_ms = view.results[at].ended_ms;
-        if (ended_ms <= window_start_ms(schedule, job) || low_water_covers(schedule->jobs, job, ended_ms))
-            continue;
-        for (uint16_t i = 0; i < job->trigger_count; i++) {
-            const struct upstream_trigger of = completions_trigger(schedule->sources, job, i);
-            if (of.trigger->kind != DEFINITION_AFTER || !completions_find(&of, &view, at, &found))
-                continue;
-            const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
-            if (!attempts_find(&job->attempts, &key))
-                return ended_ms;
-        }
-    }
-    return 0;
-}
-
-void dependency_trigger_note_waiting(struct schedule *schedule)
-{
-    JOBS_FOR_EACH (i, schedule->jobs) {
-        struct job *job = schedule->jobs->items[i];
-        job->events.waiting_since_ms = job->spec.has_dependencies ? oldest_waiting_ms(schedule, job) : 0;
-    }
+    const uint64_t serial = schedule->sources->completions.serial;
+    if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial)
+        return;
+    const bool is_owner = schedule_can_claim(schedule, job);
+    const bool is_replica = !job->spec.is_per_node && job->evidence.replica_ms && !job->spec.is_quarantined;
+    uint64_t *seen = is_owner ? &job->events.upstream_serial : &job->events.copied_serial;
+    if (*seen == serial || !(is_owner || is_replica) || !stored_joins_recall(schedule->sources, job))
+        return;
+    completions_view_init_since(&view, schedule->sources, job, *seen);
+    for (size_t i = 0; i < view.count; i++)
+        if (view.items[i]->serial > *seen && !view.items[i]->is_recalled)
+            match_result(schedule, job, &view, i);
+    *seen = job->events.copied_serial = serial;
 }
 
 void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger)

@@ -18,16 +18,9 @@ int64_t dropped_until_ms(const struct trigger_state *state)
     return MAX_OF(state->drops.range.last_ms, state->cursor.decided_ms);
 }
 
-bool dropped_is_unwritten(const struct trigger_state *state)
+static bool is_unwritten(const struct trigger_state *state)
 {
-    return state->drops.range.count && state->drops.range.last_ms > state->cursor.decided_ms;
-}
-
-static void write_skip(struct schedule *schedule, struct job *job, const struct attempts_key key,
-                       int64_t last_ms, const struct ledger_skip *skip)
-{
-    // A skip record needs a millisecond for each item that it counts
-    schedule_write_skip(schedule, job, &key, MAX_OF(last_ms, key.due_ms + (int64_t)skip->count - 1), skip);
+    return state->drops.range.count > state->drops.range.written_count;
 }
 
 static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -54,47 +47,15 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
         return;
     if (!state->drops.range.count || at_ms - state->drops.range.last_ms > gap_ms ||
         at_ms - state->drops.range.first_ms > DROPPED_RANGE_MS) {
-        if (dropped_is_unwritten(state))
+        if (is_unwritten(state))
             write_range(schedule, job, trigger);
         // `reported_ms` becomes 0, so that the record of the new range is written immediately
-        state->drops = (struct trigger_drops){.range.first_ms = at_ms};
+        state->drops = (struct trigger_drops){.range.first_ms = at_ms, .limited_ms = state->drops.limited_ms};
     }
     state->drops.range.count++;
     state->drops.range.last_ms = at_ms;
     state->drops.throttle_ms = throttle_ms;
     state->drops.rate = rate;
-}
-
-void dropped_take_waiting(struct trigger_state *state, struct trigger_waiting *ret)
-{
-    *ret = state->waiting;
-    state->waiting = (struct trigger_waiting){0};
-}
-
-void dropped_clear_waiting(struct trigger_state *state)
-{
-    free(state->waiting.items);
-    state->waiting = (struct trigger_waiting){0};
-}
-
-static int compare_with_cause(const void *element, const void *cause)
-{
-    return memcmp(&((const struct trigger_waiting_cause *)element)->cause, cause, sizeof(struct hash));
-}
-
-bool dropped_is_listed(const struct trigger_waiting *waiting, const struct hash *cause)
-{
-    size_t at;
-    return sorted_find(SORTED(waiting->items, waiting->count, compare_with_cause), cause, &at);
-}
-
-void dropped_add_waiting(struct trigger_state *state, const struct hash *cause, int64_t at_ms)
-{
-    struct trigger_waiting *waiting = &state->waiting;
-    size_t at;
-    if (!sorted_find(SORTED(waiting->items, waiting->count, compare_with_cause), cause, &at))
-        *SORTED_INSERT(waiting->items, waiting->count, waiting->capacity, at) =
-            (struct trigger_waiting_cause){*cause, at_ms};
 }
 
 struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
@@ -105,35 +66,22 @@ struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
                                 .reason = REASON_CONST(TRIGGERS_EDITED)};
 }
 
-void dropped_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted)
+void dropped_end_schedule(struct schedule *schedule, struct job *job)
 {
-    struct ledger_skip skip = dropped_end_outcome(is_deleted, job->spec.is_paused);
-    for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++) {
-        struct trigger_state *state = &job->triggers[i];
-        int64_t first_ms = INT64_MAX, last_ms = 0;
-        if (dropped_is_unwritten(state))
+    for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++)
+        if (is_unwritten(&job->triggers[i]))
             write_range(schedule, job, i);
-        for (size_t k = 0; k < state->waiting.count; k++) {
-            first_ms = MIN_OF(first_ms, state->waiting.items[k].at_ms);
-            last_ms = MAX_OF(last_ms, state->waiting.items[k].at_ms);
-        }
-        skip.count = state->waiting.count;
-        if (skip.count)
-            write_skip(schedule, job, schedule_key(schedule, job, state, first_ms), last_ms, &skip);
-        dropped_clear_waiting(state);
-    }
 }
 
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct trigger_state *state = &job->triggers[trigger];
-    if (dropped_is_unwritten(state) &&
-        (!state->drops.reported_ms ||
-         schedule->self->now_ms - state->drops.reported_ms >= DROPPED_REWRITE_MS))
+    if (is_unwritten(state) && (!state->drops.reported_ms ||
+                                schedule->self->now_ms - state->drops.reported_ms >= DROPPED_REWRITE_MS))
         write_range(schedule, job, trigger);
 }
 
-void dropped_report_waiting(struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
+static void set_warning(struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
 {
     if (!jobs_set_warning(&job->triggers[trigger], reason))
         return;
@@ -143,14 +91,38 @@ void dropped_report_waiting(struct schedule *schedule, struct job *job, uint16_t
                       reason_text(reason).text);
 }
 
-bool dropped_leave_to_owner(const struct schedule *schedule, struct job *job, uint16_t trigger)
+void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const struct backlog_row *row)
 {
-    if (job->ownership.role == OWNER_STATE_OWNER)
-        return false;
-    if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
-        job->triggers[trigger].drops = (struct trigger_drops){0};
-        dropped_clear_waiting(&job->triggers[trigger]);
-        (void)jobs_set_warning(&job->triggers[trigger], "");
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct definition_trigger *trigger = &definition->triggers[row->key.trigger];
+    const uint32_t rate = definition_rate(definition, trigger);
+    struct trigger_state *state = &job->triggers[row->key.trigger];
+    struct reason reason =
+        row->kind == BACKLOG_EVENT
+            ? reason_make(REASON_EVENTS_QUEUED, rate, trigger->name)
+            : reason_make(REASON_RATE_WAITING,
+                          row->origin ? reason_string(row->expired, "upstream").text : "", rate);
+    if (row->kind == BACKLOG_UPSTREAM)
+        reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
+    state->drops.limited_ms = schedule->self->now_ms;
+    if (!state->warning)
+        set_warning(schedule, job, row->key.trigger, reason.packed);
+}
+
+void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct trigger_state *state = &job->triggers[trigger];
+    const uint64_t now_ms = schedule->self->now_ms;
+    if (backlog_is_responsible(job)) {
+        dropped_flush(schedule, job, trigger);
+        // Lost runs of a dependent job stay in view for an hour, because no sender has seen them fail
+        const bool has_lost = state->drops.reported_ms &&
+                              now_ms < state->drops.reported_ms + DROPPED_RANGE_MS &&
+                              job->spec.has_dependencies;
+        if (state->warning && now_ms > state->drops.limited_ms + DROPPED_WARNING_MS && !has_lost)
+            set_warning(schedule, job, trigger, "");
+    } else if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
+        state->drops = (struct trigger_drops){0};
+        (void)jobs_set_warning(state, "");
     }
-    return true;
 }

@@ -4,20 +4,18 @@
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
+#include "node/core/backlog/backlog_admission.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/open_occurrences.h"
-#include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/custom_events.h"
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
@@ -67,24 +65,6 @@ static bool is_repetition(const struct self *self, const struct definition *defi
     return false;
 }
 
-// Returns true if a later copy of the delivery arrived first and has a run, or if an earlier one may still
-// arrive.
-static bool yields_to_copy(struct schedule *schedule, const struct job *job, uint16_t trigger,
-                           const struct event_set_item *item)
-{
-    if (!item->is_webhook || hash_is_zero(&item->delivery))
-        return false;
-    for (const struct event_set_item *copy = item->next_copy; copy != item; copy = copy->next_copy)
-        if (copy->is_webhook && cause_is_known(schedule->sources, job, trigger, &copy->id.hash))
-            return true;
-    const int64_t wait_ms = stamp_wall_ms(item->stamp) + COPY_WAIT_MS - schedule->self->wall_ms;
-    if (wait_ms <= 0 || !job->spec.is_per_node ||
-        !strchr(jobs_definition(schedule->jobs, job)->webhook.gateways, ','))
-        return false;
-    sources_check_at(schedule->sources, schedule->self->now_ms + (uint64_t)wait_ms);
-    return true;
-}
-
 bool event_trigger_matches(const struct self *self, const struct definition *definition,
                            const struct definition_trigger *trigger, const struct event_set_item *event)
 {
@@ -106,163 +86,139 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
            stamp_wall_ms(item->stamp) >= cause_earliest_ms(schedule->jobs, job);
 }
 
-// Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.
-static struct event_throttle_rules rules_of(const struct schedule *schedule, const struct job *job,
-                                            uint16_t index)
-{
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *trigger = &definition->triggers[index];
-    struct event_throttle_rules rules = {
-        .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
-    size_t max = definition_rate(definition, trigger);
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        if (!cause_is_of(job, due, index))
-            continue;
-        const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
-        rules.last_ms =
-            MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : attempts_first_claimed_ms(due));
-    }
-    rules.budget = max - MIN_OF(cause_count_recent(schedule->sources, job, index), max);
-    return rules;
-}
+// --- listing events ---
 
-struct matches {                          // the events that match one trigger in one scan
-    const struct event_set_item **events; // owned
-    struct event_throttle_item *items;    // owned
-    size_t count;
-    int64_t next_ms; // wall time at which a waiting event may start, or INT64_MAX if none waits
-};
-
-static void matches_deinit(struct matches *found)
-{
-    free(found->events);
-    free(found->items);
-}
-
-// Collects the matching events and decides for each whether it starts, waits or is dropped.
-static void collect_matches(struct schedule *schedule, struct job *job, uint16_t trigger, struct matches *ret)
+// Returns true if another event follows within the trigger's quiet period, and so runs in place of this one.
+static bool is_debounced(const struct schedule *schedule, const struct job *job, uint16_t trigger,
+                         const struct event_set_item *event)
 {
     const struct event_set *set = &schedule->self->events;
-    ret->events = base_alloc(set->count + 1, sizeof *ret->events);
-    ret->items = base_alloc(set->count + 1, sizeof *ret->items);
-    ret->count = 0;
-    for (size_t i = 0; i < set->count; i++) {
-        const struct event_set_item *item = set->items[i];
-        if (!matches_event(schedule, job, trigger, item) || yields_to_copy(schedule, job, trigger, item) ||
-            blackout_skip_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
-            continue;
-        ret->events[ret->count] = item;
-        ret->items[ret->count++] = (struct event_throttle_item){
-            .at_ms = stamp_wall_ms(item->stamp),
-            .is_started = cause_is_known(schedule->sources, job, trigger, &item->id.hash)};
+    const int64_t quiet_ms = (int64_t)jobs_definition(schedule->jobs, job)->triggers[trigger].quiet_ms;
+    for (size_t i = set->count; quiet_ms && set->items[--i] != event;) {
+        const int64_t at_ms = stamp_wall_ms(set->items[i]->stamp);
+        if (at_ms - stamp_wall_ms(event->stamp) <= quiet_ms &&
+            matches_event(schedule, job, trigger, set->items[i]) && !blackout_reason(job, trigger, at_ms))
+            return true;
     }
-    const struct event_throttle_rules rules = rules_of(schedule, job, trigger);
-    ret->next_ms = event_throttle_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
+    return false;
 }
 
-// Returns true if the event may have been handled by a node whose records we lack (job/evidence.h).
-static bool is_in_doubt(struct schedule *schedule, struct job *job, uint16_t trigger,
-                        const struct event_set_item *event)
+static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    const struct attempts_key key = cause_key(schedule->sources, job, trigger, &event->id.hash);
-    return open_hold_cause(schedule->jobs, job, &key, stamp_wall_ms(event->stamp), event->expires_ms);
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &row->key.cause);
+    const uint16_t trigger = row->key.trigger;
+    if (!event || event->expires_ms <= schedule->self->wall_ms ||
+        row->key.schedule_version != job->spec.schedule_version ||
+        cause_trigger_kind(schedule->sources, job, trigger) != DEFINITION_EVENT)
+        return true; // it still needs an outcome
+    // A later copy of the delivery may have arrived first
+    for (const struct event_set_item *copy = event->next_copy; copy != event; copy = copy->next_copy)
+        if (event->is_webhook && copy->is_webhook &&
+            cause_is_known(schedule->sources, job, trigger, &copy->id.hash))
+            return false;
+    return matches_event(schedule, job, trigger, event) && !is_debounced(schedule, job, trigger, event);
 }
 
-static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
-{
-    return event->expires_ms <= schedule->self->wall_ms + (int64_t)CUSTOM_EVENTS_LAST_MS;
-}
+const struct backlog_source EVENT_TRIGGER_SOURCE = {.is_paced = true, .is_due = is_due};
 
-// Returns true if the event will never start a run: it was throttled, or it is about to expire while still
-// waiting for the hourly limit.
-static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
-{
-    enum event_throttle decision = found->items[index].decision;
-    return decision == EVENT_THROTTLE_THROTTLED ||
-           (decision == EVENT_THROTTLE_CAPPED && is_expiring(schedule, found->events[index]));
-}
-
-static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
-                           const struct matches *found)
-{
-    const int64_t counted_ms = dropped_until_ms(&job->triggers[trigger]);
-    for (size_t i = 0; i < found->count; i++)
-        if (found->items[i].at_ms > counted_ms && is_dropped(schedule, found, i))
-            dropped_add(schedule, job, trigger, found->items[i].at_ms);
-    dropped_flush(schedule, job, trigger);
-}
-
-// Sets or clears the job's warning that events are waiting for the hourly limit.
-static void report_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
-                          const struct matches *found)
+static void list_event(struct schedule *schedule, struct job *job, const struct event_set_item *event)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct definition_trigger *settings = &definition->triggers[trigger];
-    struct reason reason = {0};
-    bool is_capped = false;
-    for (size_t i = 0; i < found->count; i++)
-        is_capped |= found->items[i].decision == EVENT_THROTTLE_CAPPED;
-    if (is_capped)
-        reason = reason_make(REASON_EVENTS_QUEUED, definition_rate(definition, settings), settings->name);
-    dropped_report_waiting(schedule, job, trigger, reason.packed);
-}
-
-// While the job cannot run, records an outcome for each event that is about to expire without having started
-// a run. The other events keep waiting.
-static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
-{
-    CLEANUP(matches_deinit) struct matches found = {0};
-    if (!schedule->self->events.count || !suspension_may_settle(schedule, job) ||
-        schedule_can_claim(schedule, job))
-        return;
-    collect_matches(schedule, job, trigger, &found);
-    for (size_t i = 0; i < found.count; i++) {
-        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &found.events[i]->id.hash);
-        enum event_throttle decision = found.items[i].decision;
-        if ((decision == EVENT_THROTTLE_STARTS || decision == EVENT_THROTTLE_WAITS) &&
-            is_expiring(schedule, found.events[i]) && !is_in_doubt(schedule, job, trigger, found.events[i]))
-            schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
+        if (definition->triggers[i].kind != DEFINITION_EVENT || !matches_event(schedule, job, i, event))
+            continue;
+        int64_t delay_ms = (int64_t)definition->triggers[i].quiet_ms;
+        if (event->is_webhook && !hash_is_zero(&event->delivery) && job->spec.is_per_node &&
+            strchr(definition->webhook.gateways, ','))
+            delay_ms = MAX_OF(delay_ms, (int64_t)COPY_WAIT_MS);
+        backlog_add(
+            &schedule->backlogs, job,
+            (struct backlog_row){.kind = BACKLOG_EVENT,
+                                 .key = cause_key(schedule->sources, job, i, &event->id.hash),
+                                 .stamp = event->stamp,
+                                 .not_before_ms = delay_ms ? stamp_wall_ms(event->stamp) + delay_ms + 1 : 0,
+                                 .expires_ms = event->expires_ms,
+                                 .expired = REASON_CONST(CAUSE_EXPIRED)});
     }
 }
 
-// Keeps the runs of unexpired events in memory, so that those events do not fire the trigger again.
-static void keep_runs(const struct schedule *schedule, struct job *job)
+void event_trigger_list(struct schedule *schedule, struct job *job)
 {
-    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
-        struct attempts_row *due = &job->attempts.items[i];
-        const struct event_set_item *event =
-            due->needed_ms ? NULL : event_set_find(&schedule->self->events, &due->key.cause);
-        if (event)
-            due->needed_ms = event->expires_ms;
-    }
+    for (size_t i = 0; i < schedule->self->events.count; i++)
+        list_event(schedule, job, schedule->self->events.items[i]);
 }
 
-void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
+// --- the index of listeners ---
+
+static bool is_pattern(const char *name)
 {
-    CLEANUP(matches_deinit) struct matches found = {0};
-    struct trigger_state *state = &job->triggers[trigger];
-    schedule->sources->custom_events.checked_ms = schedule->self->now_ms;
-    keep_runs(schedule, job);
-    close_blocked(schedule, job, trigger);
-    if (dropped_leave_to_owner(schedule, job, trigger))
-        return;
-    dropped_clear_waiting(state);
-    if (!schedule->self->events.count && !state->warning && !dropped_is_unwritten(state))
-        return;
-    collect_matches(schedule, job, trigger, &found);
-    if (found.next_ms != INT64_MAX)
-        sources_check_at(schedule->sources,
-                         schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
-    record_dropped(schedule, job, trigger, &found);
-    report_capped(schedule, job, trigger, &found);
-    for (size_t i = 0; i < found.count; i++) {
-        const enum event_throttle decision = found.items[i].decision;
-        bool is_waiting = decision == EVENT_THROTTLE_WAITS ||
-                          (decision == EVENT_THROTTLE_CAPPED && !is_dropped(schedule, &found, i));
-        if (decision == EVENT_THROTTLE_STARTS && !is_in_doubt(schedule, job, trigger, found.events[i]))
-            is_waiting = !schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
-        if (is_waiting)
-            dropped_add_waiting(state, &found.events[i]->id.hash, found.items[i].at_ms);
+    return strpbrk(name, "*?[") != NULL;
+}
+
+static int compare_listeners(const void *left, const void *right)
+{
+    const struct custom_events_listener *a = left, *b = right;
+    const int order = is_pattern(a->name) != is_pattern(b->name) ? is_pattern(b->name) - is_pattern(a->name)
+                                                                 : strcmp(a->name, b->name);
+    return order ? order : (a->job > b->job) - (a->job < b->job);
+}
+
+static void add_listener(struct custom_events *events, const struct job *job, const char *name)
+{
+    *APPEND(events->index, events->index_count, events->index_capacity) =
+        (struct custom_events_listener){base_copy_text(name), job->index};
+    events->pattern_count += is_pattern(name);
+}
+
+static void build_index(struct custom_events *events, const struct jobs *jobs)
+{
+    custom_events_clear_index(events);
+    JOBS_FOR_EACH (i, jobs) {
+        const struct job *job = jobs->items[i];
+        const struct definition *definition = job->spec.has_event_trigger ? jobs_definition(jobs, job) : NULL;
+        for (size_t k = 0; definition && k < definition->trigger_count; k++)
+            if (definition->triggers[k].kind == DEFINITION_EVENT)
+                add_listener(events, job, definition->triggers[k].name);
     }
+    if (events->index_count)
+        qsort(events->index, events->index_count, sizeof *events->index, compare_listeners);
+    events->is_index_stale = false;
+}
+
+static void notify(struct schedule *schedule, struct job *job, const struct event_set_item *event)
+{
+    JOBS_WORK_ON(schedule->jobs, job);
+    if (job && backlog_is_responsible(job) && !job->spec.is_quarantined)
+        list_event(schedule, job, event);
+}
+
+static void notify_listeners(struct schedule *schedule, const struct event_set_item *event)
+{
+    struct custom_events *events = &schedule->sources->custom_events;
+    struct job *const *jobs = schedule->jobs->by_index;
+    char name[NAME_JOB_SIZE];
+    size_t at;
+    if (events->is_index_stale)
+        build_index(events, schedule->jobs);
+    for (size_t i = 0; i < events->pattern_count; i++)
+        if (name_glob(events->index[i].name, event->name))
+            notify(schedule, jobs[events->index[i].job], event);
+    memcpy(name, event->name, sizeof name);
+    (void)sorted_find(SORTED(events->index, events->index_count, compare_listeners),
+                      &(struct custom_events_listener){name, 0}, &at);
+    for (; at < events->index_count && strcmp(events->index[at].name, name) == 0; at++)
+        notify(schedule, jobs[events->index[at].job], event);
+}
+
+void event_trigger_list_arrived(struct schedule *schedule)
+{
+    struct custom_events *events = &schedule->sources->custom_events;
+    for (size_t i = 0; i < events->arrived_count; i++) {
+        const struct event_set_item *event = event_set_find(&schedule->self->events, &events->arrived[i]);
+        if (event && event->is_webhook) // it bears the name of its job
+            notify(schedule, jobs_find(schedule->jobs, event->name), event);
+        else if (event)
+            notify_listeners(schedule, event);
+    }
+    events->arrived_count = 0;
 }

@@ -74,6 +74,19 @@ static bool is_of_stream(const struct schedule *schedule, const struct job *job,
     return cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_STREAM;
 }
 
+static void list_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
+{
+    backlog_add(&schedule->backlogs, job,
+                (struct backlog_row){.kind = BACKLOG_FILE,
+                                     .key = cause_key(schedule->sources, job, frame->start.trigger,
+                                                      &frame->start.cause_record),
+                                     .stamp = stamp_next(&schedule->self->stamps, schedule->self->wall_ms),
+                                     .expires_ms = LIMIT_WALL_MS_MAX,
+                                     .expired = ""});
+    if (!is_of_stream(schedule, job, frame))
+        event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+}
+
 static void handle_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
 {
     const struct hash *token = &frame->start.cause_record;
@@ -84,8 +97,8 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
     if (due || frame->batch != FRAME_BATCH_WAITING)
         schedule_settle_files(schedule, token, is_handled(definition, due, frame->batch),
                               due && run_task_of_attempts(definition, due).status == LEDGER_OK);
-    else if (schedule_fire(schedule, job, frame->start.trigger, token) && !is_of_stream(schedule, job, frame))
-        event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+    else
+        list_batch(schedule, job, frame);
 }
 
 void triggers_on_file(struct schedule *schedule, const struct frame *frame)
@@ -114,7 +127,9 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
             key.trigger = frame->start.trigger;
         else
             key.schedule_version -= key.schedule_version > 1;
-        const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
+        const bool is_cancelled = reason_code(frame->reason) == REASON_STREAM_LINES_CANCELLED;
+        const struct ledger_skip skip = {
+            .count = 1, .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED, .reason = frame->reason};
         if (!find_run(job, token))
             schedule_write_skip(schedule, job, &key, 0, &skip);
         else if (schedule->self->storage != EVENT_STORAGE_FAILED)

@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "proto/record/definition.h"
 
 int64_t fill_in_until_ms(const struct schedule *schedule, const struct trigger_state *state)
@@ -72,7 +73,8 @@ static void fire(struct schedule *schedule, struct job *job, const struct trigge
     hasher_add(&hasher, schedule->self->instance, sizeof schedule->self->instance);
     hasher_add_u64(&hasher, schedule->self->now_ms);
     const struct hash cause = hasher_finish(&hasher);
-    (void)schedule_fire(schedule, job, state->trigger, &cause);
+    const struct attempts_key key = cause_key(schedule->sources, job, state->trigger, &cause);
+    (void)schedule_fire(schedule, job, &key);
 }
 
 // Returns true if a run of the job, or its retry, has yet to end.

@@ -3,10 +3,10 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "node/calendar/text/phrase.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/open_occurrences.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
@@ -30,11 +30,10 @@
 enum {
     RECENT_MS = 2 * 3600 * 1000, // the outcome of a request of this age is assumed to be in the history
     ARRIVAL_MS = 300 * 1000, // time for a request to reach a node that has returned and already runs the job
-    // Wait this long after a request expires, in case another node claimed it at the last moment
-    GRACE_MS = 2000,
     // For this long after a request expires unexecuted, an outcome may still be recorded for it
     CLOSE_MS = 300 * 1000,
-    SYNC_MS = 5000, // time for the rest of the job table to follow a request that arrives late
+    FRESH_MS =
+        60 * 1000, // a cancellation of this age also stops what a clock that is ahead has dated after it
 };
 
 // Returns true if this node must handle the run request. Unless the job runs on every node, its owner handles
@@ -94,50 +93,6 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
     return entry;
 }
 
-// Returns true if the request may have been executed by a node whose records we lack (job/evidence.h). The
-// runs that are known to be claimed are left to scheduler/failover_recovery.h. The record of one task does
-// not make a run known, because an executor stores only its own tasks.
-static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct table_run_request *row)
-{
-    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
-                                     .target = jobs_target(schedule->jobs, job),
-                                     .cause = row->record->id.hash};
-    const int64_t at_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
-    if (row->body.from_ms && FIND_BY(job->attempts.items, job->attempts.count, key.cause, &key.cause))
-        return at_ms < evidence_horizon_ms(schedule->jobs, job);
-    return open_hold_cause(schedule->jobs, job, &key, at_ms, row->body.not_after_ms);
-}
-
-// Returns the earliest start. A node that learns of a transient job late is catching up, and waits for the
-// records that follow, because one may be a cancellation.
-static int64_t start_ms(const struct schedule *schedule, const struct job *job,
-                        const struct run_request *request)
-{
-    const struct self *self = schedule->self;
-    const int64_t age_ms = self->wall_ms - request->not_before_ms;
-    const bool is_late = age_ms > SYNC_MS || age_ms > (int64_t)(self->now_ms - schedule->fleet->returned_ms);
-    return is_late && job->spec.is_per_node && transient_is_job(job->name)
-               ? MIN_OF(self->wall_ms + SYNC_MS, request->not_after_ms - GRACE_MS)
-               : request->not_before_ms;
-}
-
-// Starts a manual run. Its details go to the event log, because the request itself is deleted after a day.
-static void run_now(struct schedule *schedule, struct job *job, const struct table_run_request *row)
-{
-    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
-                                     .target = jobs_target(schedule->jobs, job),
-                                     .cause = row->record->id.hash};
-    const bool is_new = !attempts_find(&job->attempts, &key) && !schedule_is_waiting(job, &key);
-    if (is_new)
-        event_log_write(schedule->self, job, &key, manual_runs_describe(schedule->self, row).packed);
-    if (is_new && transient_is_job(job->name) &&
-        recovery_is_cancelled(schedule, job, &(struct attempts_row){.key = key},
-                              stamp_wall_ms(row->body.stamp)))
-        schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
-    else
-        schedule_run_request(schedule, job, &key.cause, start_ms(schedule, job, &row->body));
-}
-
 // Returns true if a request from wall time `at_ms` may have run, and retention may have deleted its outcome:
 // the request is older than the history, or later runs can have displaced it.
 static bool may_be_forgotten(const struct schedule *schedule, const struct job *job, int64_t at_ms)
@@ -157,16 +112,153 @@ static bool may_be_forgotten(const struct schedule *schedule, const struct job *
     return at_ms < jobs_retention(schedule->jobs, job->name).since_ms;
 }
 
-// Returns true if the request can still take effect. A transient job keeps all its outcomes.
-static bool is_current(const struct schedule *schedule, const struct job *job,
+// --- runs and backfills ---
+
+static const struct table_run_request *find_request(const struct schedule *schedule,
+                                                    const struct backlog_row *row)
+{
+    return table_find_run_request(&schedule->self->table, &(struct record_id){row->key.cause});
+}
+
+// Returns true if any run or task for the request is known. For a backfill, that is one of its due times.
+static bool has_begun(const struct job *job, const struct hash *request)
+{
+    return FIND_BY(job->attempts.items, job->attempts.count, key.cause, request) != NULL;
+}
+
+static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    const struct table_run_request *request = find_request(schedule, row);
+    if (!request || table_run_request_is_denied(request) || !is_runnable(schedule, job, &request->body))
+        return false;
+    return !((request->body.from_ms || schedule->self->wall_ms > row->expires_ms) &&
+             has_begun(job, &row->key.cause));
+}
+
+// Returns true if `job` is an unfinished command of `exec` from before `stamp` that had to wait for this
+// node.
+static bool is_earlier_command(const struct job *job, uint64_t stamp)
+{
+    if (!job->row || !job->spec.is_per_node || job->spec.signed_since >= stamp ||
+        !transient_is_job(job->name))
+        return false;
+    if (job->backlog)
+        return true;
+    return (job->pending.count || job->run_count) && job->attempts.count &&
+           job->attempts.items[0].earliest_claim_ms > stamp_wall_ms(job->spec.signed_since) + CAUSE_PROMPT_MS;
+}
+
+// Commands that waited for this node run one after the other, as they would have if it had been online.
+static enum reason_code why_held(struct schedule *schedule, const struct job *job,
+                                 const struct backlog_row *row)
+{
+    if (!job->spec.is_per_node || !transient_is_job(job->name) ||
+        schedule->self->wall_ms <= stamp_wall_ms(row->stamp) + CAUSE_PROMPT_MS)
+        return REASON_NONE;
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        if (is_earlier_command(schedule->jobs->items[i], job->spec.signed_since))
+            return REASON_WAITS_FOR_COMMAND;
+    return REASON_NONE;
+}
+
+static void claim(struct schedule *schedule, struct job *job, const struct backlog_row *row)
+{
+    const struct table_run_request *request = find_request(schedule, row);
+    if (request->body.from_ms) {
+        backfill_run_request(schedule, job, &row->key.cause, &request->body);
+        return;
+    }
+    // The details go to the event log, because the request itself is deleted after a day.
+    event_log_write(schedule->self, job, &row->key, manual_runs_describe(schedule->self, request).packed);
+    schedule_run_request(schedule, job, &row->key.cause, request->body.not_before_ms);
+}
+
+const struct backlog_source MANUAL_RUNS_SOURCE = {.is_due = is_due, .why_held = why_held, .claim = claim};
+
+static void list_request(struct schedule *schedule, struct job *job, const struct table_run_request *row)
+{
+    const struct run_request *request = &row->body;
+    const int64_t wall_ms = schedule->self->wall_ms, at_ms = stamp_wall_ms(request->stamp);
+    if (wall_ms > request->not_after_ms + CLOSE_MS || !backlog_is_responsible(job))
+        return;
+    if (request->from_ms &&
+        has_begun(job, &row->record->id.hash)) { // its owner may have died between two claims
+        if (wall_ms <= request->not_after_ms && at_ms >= evidence_horizon_ms(schedule->jobs, job) &&
+            !recovery_cancels_cause(schedule, job, request->stamp))
+            backfill_run_request(schedule, job, &row->record->id.hash, request);
+        return;
+    }
+    const bool is_too_old =
+        wall_ms > at_ms + RECENT_MS && !transient_is_job(job->name) && may_be_forgotten(schedule, job, at_ms);
+    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .cause = row->record->id.hash};
+    backlog_add(&schedule->backlogs, job,
+                (struct backlog_row){
+                    .kind = BACKLOG_REQUEST,
+                    .key = key,
+                    .stamp = request->stamp,
+                    .origin = is_too_old, // it only awaits its expiry, and must not hold up later requests
+                    .not_before_ms = is_too_old ? request->not_after_ms + 1 : 0,
+                    .expires_ms = request->not_after_ms,
+                    .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+}
+
+// --- cancellations ---
+
+static bool is_fresh(const struct schedule *schedule, const struct run_request *request)
+{
+    return schedule->self->wall_ms <= stamp_wall_ms(request->stamp) + FRESH_MS;
+}
+
+// Returns true if the run was due before the cancellation.
+static bool is_covered(const struct schedule *schedule, const struct job *job, const struct attempts_row *due,
                        const struct run_request *request)
 {
-    const int64_t wall_ms = schedule->self->wall_ms, at_ms = stamp_wall_ms(request->stamp);
-    if (transient_is_job(request->name))
-        return request->action == RUN_REQUEST_CANCEL || wall_ms <= request->not_after_ms;
-    return wall_ms <= request->not_after_ms &&
-           (wall_ms <= at_ms + RECENT_MS ||
-            (request->action == RUN_REQUEST_RUN && job && !may_be_forgotten(schedule, job, at_ms)));
+    const bool is_signed = due->key.trigger == OCCURRENCE_RUN_REQUEST ||
+                           event_set_find(&schedule->self->events, &due->key.cause);
+    const int64_t at_ms = cause_order_ms(schedule->sources, job, due);
+    return at_ms <= stamp_wall_ms(request->stamp) ||
+           (!is_signed && is_fresh(schedule, request) && at_ms <= schedule->self->wall_ms);
+}
+
+static void cancel_run(struct schedule *schedule, const char *name, struct job *job, const struct run_id *run)
+{
+    runs_cancel(schedule->runs, name, run);
+    if (job)
+        schedule_cancel(schedule, job, run);
+}
+
+// Stops the claimed runs that the cancellation covers. Admission applies it to the backlog.
+static void cancel(struct schedule *schedule, const char *name, struct job *job,
+                   const struct run_request *request)
+{
+    AUTO_FREE struct run_id *covered = NULL;
+    size_t count = 0, capacity = 0;
+    bool has_later = !is_fresh(schedule, request);
+    if (!run_id_equal(&request->run, &(struct run_id){{0}})) {
+        cancel_run(schedule, name, job, &request->run);
+        return;
+    }
+    for (size_t i = 0; job && job->row && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && is_covered(schedule, job, due, request))
+            *APPEND(covered, count, capacity) = open->run;
+        else if (open && !hash_is_zero(&due->key.cause))
+            has_later = true;
+    }
+    if (job)
+        backlog_wake(&schedule->backlogs, job, 0);
+    if (!job || !job->row || !has_later)
+        cancel_run(schedule, name, job, NULL);
+    for (size_t i = 0; has_later && i < count; i++)
+        cancel_run(schedule, name, job, &covered[i]);
+    if (job && job->row && is_fresh(schedule, request) &&
+        definition_find_stream(jobs_definition(schedule->jobs, job)))
+        outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_SETTLED,
+                                                              .cause = job->spec.definition_id,
+                                                              .batch = FRAME_BATCH_CANCELLED});
 }
 
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)
@@ -175,95 +267,19 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     char name[NAME_JOB_SIZE];
     recovery_request_job(request, name);
     struct job *job = jobs_find(schedule->jobs, name);
-    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request) ||
-        !is_current(schedule, job, request))
+    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request))
         return;
-    if (request->action == RUN_REQUEST_CANCEL) {
-        const struct run_id *run = run_id_equal(&request->run, &(struct run_id){{0}}) ? NULL : &request->run;
-        runs_cancel(schedule->runs, name, run);
-        if (job)
-            schedule_cancel(schedule, job, run);
-    } else if (is_runnable(schedule, job, request) && job->ownership.role == OWNER_STATE_OWNER &&
-               !is_in_doubt(schedule, job, row)) {
-        JOBS_WORK_ON(schedule->jobs, job);
-        if (request->from_ms)
-            backfill_run_request(schedule, job, &row->record->id.hash, request);
-        else
-            run_now(schedule, job, row);
-    }
+    JOBS_WORK_ON(schedule->jobs, job);
+    if (request->action == RUN_REQUEST_CANCEL)
+        cancel(schedule, name, job, request);
+    else if (is_runnable(schedule, job, request))
+        list_request(schedule, job, row);
 }
 
-static int by_stamp(const void *left, const void *right)
-{
-    const struct table_run_request *const *a = left, *const *b = right;
-    if ((*a)->body.stamp != (*b)->body.stamp)
-        return (*a)->body.stamp < (*b)->body.stamp ? -1 : 1;
-    return memcmp(&(*a)->record->id, &(*b)->record->id, sizeof(*a)->record->id);
-}
-
-// Requests start in the order in which they were made, so that `--busy replace` leaves the newest running.
 void manual_runs_resume(struct schedule *schedule, const char *job)
 {
-    AUTO_FREE const struct table_run_request **rows = NULL;
-    size_t count = 0, capacity = 0;
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job, row));) {
+         (row = table_next_request_of(&schedule->self->table, job, row));)
         if (row->body.action == RUN_REQUEST_RUN)
-            *APPEND(rows, count, capacity) = row;
-    }
-    if (count)
-        qsort(rows, count, sizeof *rows, by_stamp);
-    for (size_t i = 0; i < count; i++)
-        manual_runs_execute(schedule, rows[i]);
-}
-
-static void close_request(struct schedule *schedule, struct job *job, const struct hash *id)
-{
-    const struct attempts_key key = {
-        .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
-    if (job->suspension)
-        schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
-    else if (job->problem)
-        schedule_close(schedule, job, &key, LEDGER_BLOCKED, job->problem);
-    else
-        schedule_close(schedule, job, &key, LEDGER_MISSED, REASON_CONST(NO_NODE_FOR_REQUEST));
-}
-
-// Keeps the run in memory while its request is valid, so that it is neither repeated nor recorded as missed.
-static void keep_run(struct schedule *schedule, const struct table_run_request *row)
-{
-    char name[NAME_JOB_SIZE];
-    recovery_request_job(&row->body, name);
-    struct job *job = jobs_find(schedule->jobs, name);
-    if (!job)
-        return;
-    const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
-                                     .target = jobs_target(schedule->jobs, job),
-                                     .cause = row->record->id.hash};
-    struct attempts_row *due = attempts_find(&job->attempts, &key);
-    if (due)
-        due->needed_ms = row->body.not_after_ms + CLOSE_MS;
-}
-
-void manual_runs_tick(struct schedule *schedule)
-{
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_run_request(&schedule->self->table, row));) {
-        const struct run_request *request = &row->body;
-        int64_t over_ms = schedule->self->wall_ms - request->not_after_ms;
-        char name[NAME_JOB_SIZE];
-        if (request->action == RUN_REQUEST_RUN && over_ms <= CLOSE_MS &&
-            schedule->self->wall_ms - request->not_before_ms > RECENT_MS)
-            keep_run(schedule, row);
-        if (over_ms < GRACE_MS || over_ms > CLOSE_MS || table_run_request_is_denied(row))
-            continue;
-        recovery_request_job(request, name);
-        struct job *job = jobs_find(schedule->jobs, name);
-        if (concerns(schedule, job, request) && is_runnable(schedule, job, request) &&
-            (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips) &&
-            schedule->self->storage != EVENT_STORAGE_FAILED &&
-            !FIND_BY(job->attempts.items, job->attempts.count, key.cause, &row->record->id.hash) &&
-            !is_in_doubt(schedule, job, row))
-            close_request(schedule, job, &row->record->id.hash);
-    }
+            manual_runs_execute(schedule, row);
 }

@@ -18,10 +18,10 @@ struct table_run_request;
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row);
 // Executes the job's run requests that were waiting for an owner.
 void manual_runs_resume(struct schedule *schedule, const char *job);
-// Records an outcome for requests that expired without being executed. Called once per second.
-void manual_runs_tick(struct schedule *schedule);
 
 // Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.
 struct reason manual_runs_describe(const struct self *self, const struct table_run_request *row);
+
+extern const struct backlog_source MANUAL_RUNS_SOURCE;
 
 #endif

@@ -4,21 +4,16 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/low_water_mark.h"
-#include "node/core/job/open_occurrences.h"
-#include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
-
-enum { LAST_MS = 5000 }; // a change that still waits this close to its expiry is given up
 
 bool triggers_matches_member(const struct self *self, const struct definition *definition,
                              const struct definition_trigger *trigger,
@@ -39,59 +34,31 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 
-// While the job is blocked, records each change that is about to expire without having started a run.
-static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
+static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    const struct member_events *events = &schedule->sources->member_events;
-    if (!suspension_may_settle(schedule, job) || job->suspension->status != LEDGER_BLOCKED)
-        return;
-    for (size_t i = 0; i < events->change_count; i++) {
-        const struct member_events_change *change = &events->changes[i];
-        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
-        if (schedule->self->now_ms - change->at_now_ms >= MEMBER_EVENTS_NEW_MS - LAST_MS &&
-            matches_change(schedule, job, trigger, change) &&
-            !cause_is_known(schedule->sources, job, trigger, &change->cause) &&
-            !blackout_skip_check(schedule, job, trigger, change->at_ms) &&
-            !cause_ran_before_edit(job, &key) &&
-            !open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
-            schedule_close(schedule, job, &key, LEDGER_BLOCKED, job->suspension->reason);
-    }
+    (void)schedule;
+    return !cause_ran_before_edit(job, &row->key);
 }
 
-// Starts one run for each recent member change (sources/member_events.h) that matches the trigger. Changes
-// beyond the job's rate wait, and are recorded as missed if they expire.
-void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
+const struct backlog_source TRIGGERS_MEMBER_SOURCE = {.is_paced = true, .is_due = is_due};
+
+void triggers_list_members(struct schedule *schedule, struct job *job)
 {
     const struct member_events *events = &schedule->sources->member_events;
-    struct trigger_state *state = &job->triggers[trigger];
-    close_blocked(schedule, job, trigger);
-    if (dropped_leave_to_owner(schedule, job, trigger))
-        return;
-    dropped_clear_waiting(state);
-    if (!events->change_count && !state->warning && !dropped_is_unwritten(state))
-        return;
-    const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const uint32_t rate = definition_rate(definition, &definition->triggers[trigger]);
-    const int64_t counted_ms = dropped_until_ms(state);
-    size_t recent_count = cause_count_recent(schedule->sources, job, trigger);
-    for (size_t i = 0; i < events->change_count; i++) {
-        const struct member_events_change *change = &events->changes[i];
-        if (!matches_change(schedule, job, trigger, change) ||
-            cause_is_known(schedule->sources, job, trigger, &change->cause) ||
-            blackout_skip_check(schedule, job, trigger, change->at_ms))
-            continue;
-        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &change->cause);
-        if (cause_ran_before_edit(job, &key) ||
-            open_hold_cause(schedule->jobs, job, &key, change->at_ms, change->at_ms + MEMBER_EVENTS_NEW_MS))
-            continue;
-        if (recent_count < rate)
-            recent_count += schedule_fire(schedule, job, trigger, &change->cause);
-        else if (schedule->self->now_ms - change->at_now_ms < MEMBER_EVENTS_NEW_MS - LAST_MS)
-            dropped_add_waiting(state, &change->cause, change->at_ms);
-        else if (change->at_ms > counted_ms)
-            dropped_add(schedule, job, trigger, change->at_ms);
+    for (uint16_t i = 0; events->change_count && i < job->trigger_count; i++) {
+        const bool is_member = cause_trigger_kind(schedule->sources, job, i) == DEFINITION_MEMBER;
+        for (size_t k = 0; is_member && k < events->change_count; k++) {
+            const struct member_events_change *change = &events->changes[k];
+            const int64_t seen_ms =
+                schedule->self->wall_ms - (int64_t)(schedule->self->now_ms - change->at_now_ms);
+            if (matches_change(schedule, job, i, change))
+                backlog_add(&schedule->backlogs, job,
+                            (struct backlog_row){.kind = BACKLOG_MEMBER,
+                                                 .key = cause_key(schedule->sources, job, i, &change->cause),
+                                                 .stamp = stamp_of_wall_ms(change->at_ms),
+                                                 .expires_ms = seen_ms + MEMBER_EVENTS_NEW_MS,
+                                                 .last_ms = seen_ms + MEMBER_EVENTS_KEEP_MS,
+                                                 .expired = REASON_CONST(CAUSE_EXPIRED)});
+        }
     }
-    dropped_flush(schedule, job, trigger);
-    dropped_report_waiting(schedule, job, trigger,
-                           state->waiting.count ? reason_make(REASON_RATE_WAITING, "", rate).packed : "");
 }

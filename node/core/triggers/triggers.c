@@ -1,14 +1,15 @@
 #include "node/core/triggers/triggers.h"
 
 #include "node/core/alerts/alert_trigger.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/job/jobs.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dependency_trigger.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/completion_delivery.h"
@@ -21,48 +22,68 @@ void triggers_reset_job(struct job *job)
     job->events = (struct job_events){0};
 }
 
-static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t trigger)
+void triggers_init(struct schedule *schedule)
 {
-    switch (cause_trigger_kind(schedule->sources, job, trigger)) {
-    case DEFINITION_EVENT:
-        event_trigger_scan(schedule, job, trigger);
-        return;
-    case DEFINITION_MEMBER:
-        triggers_scan_members(schedule, job, trigger);
-        return;
-    case DEFINITION_ALERT:
-        alert_trigger_scan(schedule, job, trigger);
-        return;
-    case DEFINITION_AFTER:
-        rate_tick(schedule, job, trigger);
-        dependency_trigger_give_up(schedule, job, trigger);
-        return;
-    default:
-        return;
-    }
+    static const struct backlog_source LOCAL = {.is_local = true};
+    static const struct backlog_source *const SOURCES[BACKLOG_KIND_COUNT] = {
+        [BACKLOG_EVENT] = &EVENT_TRIGGER_SOURCE,
+        [BACKLOG_MEMBER] = &TRIGGERS_MEMBER_SOURCE,
+        [BACKLOG_UPSTREAM] = &DEPENDENCY_TRIGGER_SOURCE,
+        [BACKLOG_REQUEST] = &MANUAL_RUNS_SOURCE,
+        [BACKLOG_BOOT] = &LOCAL,
+        [BACKLOG_FILE] = &LOCAL,
+    };
+    backlog_admission_init(schedule, SOURCES);
+}
+
+static bool has_triggers(const struct schedule *schedule, const struct job *job)
+{
+    return schedule->self->is_ready && job->row && job->spec.has_event_trigger && !job->spec.is_quarantined;
 }
 
 void triggers_scan(struct schedule *schedule, struct job *job)
 {
-    if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger || job->spec.is_quarantined)
+    if (!has_triggers(schedule, job))
         return;
     JOBS_WORK_ON(schedule->jobs, job);
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
-    if (schedule->self->now_ms >= job->events.rescan_ms)
-        dependency_trigger_scan(schedule, job);
-    for (uint16_t i = 0; i < job->trigger_count; i++)
-        scan_trigger(schedule, job, i);
+    dependency_trigger_scan(schedule, job);
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
+        const struct trigger_state *state = &job->triggers[i];
+        if (state->drops.range.count || state->drops.limited_ms)
+            dropped_tick(schedule, job, i);
+        dependency_trigger_give_up(schedule, job, i);
+        if (job->spec.has_alert_trigger && cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)
+            alert_trigger_scan(schedule, job, i);
+    }
+}
+
+void triggers_list(struct schedule *schedule, struct job *job)
+{
+    if (!schedule->self->is_ready || !backlog_is_responsible(job) || job->spec.is_quarantined)
+        return;
+    backlog_rewind(&schedule->backlogs, job);
+    manual_runs_resume(schedule, job->name);
+    if (!has_triggers(schedule, job))
+        return;
+    event_trigger_list(schedule, job);
+    triggers_list_members(schedule, job);
+    triggers_scan(schedule, job);
 }
 
 void triggers_tick(struct schedule *schedule)
 {
     struct trigger_check *check = &schedule->sources->check;
+    event_trigger_list_arrived(schedule);
     if (!check->check_ms || schedule->self->now_ms < check->check_ms)
         return;
     check->check_ms = 0;
     JOBS_FOR_EACH (i, schedule->jobs)
-        triggers_scan(schedule, schedule->jobs->items[i]);
+        if (has_triggers(schedule, schedule->jobs->items[i])) {
+            triggers_list_members(schedule, schedule->jobs->items[i]);
+            triggers_scan(schedule, schedule->jobs->items[i]);
+        }
 }
 
 static void resume(struct schedule *schedule, struct job *job)
@@ -72,8 +93,7 @@ static void resume(struct schedule *schedule, struct job *job)
     for (size_t i = 0; job->row && i < job->attempts.count; i++)
         recovery_of_due(schedule, job, &job->attempts.items[i]);
     coalesce_write_skips(schedule->runs, job->name);
-    manual_runs_resume(schedule, job->name);
-    triggers_scan(schedule, job);
+    triggers_list(schedule, job);
 }
 
 void triggers_recover(struct schedule *schedule, struct job *job)

@@ -3,24 +3,18 @@
 //
 // A calendar trigger has due times that any node can compute. An occurrence of any other trigger has due time
 // 0 and is identified by its `cause`, a hash (of a signed record, or a boot) that all nodes compute alike.
-// The job's owner, or every node for a per-node job, calls schedule_fire to claim and start it like a manual
-// run. From then on it is an ordinary occurrence: its claim is replicated, a new owner recovers it
+// A trigger only reports that the run for a cause is due, with backlog_add(). Whether and when it runs is up
+// to backlog/backlog_admission.h. Once claimed, it is an ordinary occurrence: a new owner recovers it
 // (scheduler/failover_recovery.h), it is retried, and the ledger records its outcome.
 //
-//     trigger event --> scan by the owner --> schedule_fire --> claimed, started, settled
-//                            ^    occurrences already in the ledger are ignored
-//                            |
-//     after a takeover; once per second; as soon as an event arrives
+// To add a kind of trigger:
+// 1. Define its cause in a module of triggers/sources, in a way that the runner can verify.
+// 2. Call backlog_add() when a cause arises, and from triggers_list() for the causes that are still valid.
+// 3. Add an enum backlog_kind, and its struct backlog_source in triggers_init().
+// 4. In sources/run_cause.c, describe the cause for the runner and for users.
 //
-// The scan relies only on state that any owner can find again: custom events are in a replicated set, every
-// node remembers member changes for ten minutes, and the boot id belongs to the machine. If an owner dies
-// between an event and its run, the next owner's scan picks the event up. The ledger shows which events have
-// run, and ledger/attempts_and_outcomes.h keeps that in memory for a day.
-//
-// To add a trigger kind: define its cause in a module of triggers/sources, in a way that the runner can
-// recompute. Add a scan function, called from scan_trigger (triggers.c), that calls schedule_fire for each
-// new occurrence. Make cause_describe fill in the additional fields of START, and cause_explain the text for
-// users.
+// Alerts and fill-in runs bypass the backlog. They follow from a present state, so nothing waits if they are
+// late.
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 
@@ -45,9 +39,15 @@ void triggers_tick(struct schedule *schedule);
 void triggers_finish_boot(struct schedule *schedule);
 // Clears the job's trigger state (job.events). Called when a job is replaced by a new job of the same name.
 void triggers_reset_job(struct job *job);
-// Starts a run for each of the job's trigger events that has not started one yet. Called once per second for
-// every job.
+// Connects the triggers to the backlog.
+void triggers_init(struct schedule *schedule);
+// Looks after the triggers that depend on the passing of time: boots, alerts and joins. Called once per
+// second.
 void triggers_scan(struct schedule *schedule, struct job *job);
+// Lists all valid causes of the job in its backlog, if this node decides on its runs. Call when that may have
+// changed.
+void triggers_list(struct schedule *schedule, struct job *job);
+
 // Resumes the unfinished scheduled runs, run requests and trigger events of a job that this node owns. Called
 // after this node takes over the job, and whenever a node that was running the job may have died.
 void triggers_recover(struct schedule *schedule, struct job *job);
@@ -70,7 +70,8 @@ bool triggers_matches_member(const struct self *self, const struct definition *d
                              const struct member_events_change *change);
 
 // The scans of member_trigger.c and boot_trigger.c. Called only by triggers.c.
-void triggers_scan_members(struct schedule *schedule, struct job *job, uint16_t trigger);
+extern const struct backlog_source TRIGGERS_MEMBER_SOURCE;
+void triggers_list_members(struct schedule *schedule, struct job *job);
 void triggers_scan_boot(struct schedule *schedule, struct job *job);
 
 #endif

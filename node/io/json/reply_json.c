@@ -313,6 +313,7 @@ static void describe_queue_entry(struct object out, const void *item)
     object_count_if(out, "group_held", has_group, run->group_held);
     object_text_or_null(out, "group_awaited", run->group_awaited);
     object_count_if(out, "key_slots", run->key_slots > 0, run->key_slots);
+    object_reason(out, "waits_for", run->waits_for);
     object_bool(out, "is_slot_reserved", run->is_slot_reserved);
     object_bool(out, "awaits_votes", run->awaits_votes);
 }

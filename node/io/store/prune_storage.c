@@ -41,7 +41,10 @@ enum {
 #define IS_HELD                                                                                              \
     "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND i.last >= h.since AND (i.cause IS NOT NULL OR "    \
     "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND e.status BETWEEN 1 AND 8)))"
-#define IS_PINNED "(" ANSWERS_CAUSE " OR " IS_HELD ")"
+// True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
+#define FOLLOWS_BACKLOG                                                                                      \
+    "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
+#define IS_PINNED "(" ANSWERS_CAUSE " OR " IS_HELD " OR " FOLLOWS_BACKLOG ")"
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
 #define RAN_LATER                                                                                            \
@@ -448,7 +451,12 @@ static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
         "DELETE FROM cursor AS c WHERE decided < (SELECT last FROM pruned WHERE job = c.job) - 35 * 86400000 "
         "AND EXISTS (SELECT 1 FROM cursor WHERE job = c.job AND (incarnation, version) > (c.incarnation, "
         "c.version))";
+    // Rows whose outcome never reached this node, for example because it is no longer a replica of their job
+    static const char backlog[] = "DELETE FROM backlog WHERE until < (SELECT last FROM item ORDER BY last "
+                                  "DESC LIMIT 1 OFFSET 100) - 86400000";
     int outcome = database_run(database, replaced, NULL);
+    if (!outcome)
+        outcome = database_run(database, backlog, NULL);
     if (!outcome)
         outcome = database_run(database, cursors, NULL);
     if (!outcome)

@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/backlog_table.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
+#include "node/ledger/backlog_row.h"
 #include "node/ledger/row_accessors.h"
 
 static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
@@ -52,7 +54,9 @@ static int load_records(struct result_set *set)
 
 static int load_meta(struct result_set *set)
 {
-    sqlite3_stmt *statement = database_prepare(set->database, "SELECT key, value FROM meta", NULL);
+    static const char sql[] = "SELECT key, value FROM meta UNION ALL SELECT '" BACKLOG_META
+                              "', encoded FROM backlog GROUP BY job, lane";
+    sqlite3_stmt *statement = database_prepare(set->database, sql, NULL);
     int outcome = 0;
     while (!set->stopped && database_next(set->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_META};
@@ -518,6 +522,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return answer_results(set, query);
     case EFFECT_QUERY_OPEN:
         return answer_open(set, query);
+    case EFFECT_QUERY_BACKLOG:
+        return backlog_table_read(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c
         return 0;
     }

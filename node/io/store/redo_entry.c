@@ -53,6 +53,11 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         add_text(out, write->key);
         add_bytes(out, write->value);
         return true;
+    case EFFECT_WRITE_BACKLOG:
+    case EFFECT_WRITE_BACKLOG_DROP:
+    case EFFECT_WRITE_BACKLOG_DROP_LANE:
+        add_bytes(out, write->value);
+        return true;
     default:
         out->size--;
         return false;
@@ -81,6 +86,11 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
         break;
     case EFFECT_WRITE_META:
         write.key = read_text(reader);
+        write.value = read_bytes(reader);
+        break;
+    case EFFECT_WRITE_BACKLOG:
+    case EFFECT_WRITE_BACKLOG_DROP:
+    case EFFECT_WRITE_BACKLOG_DROP_LANE:
         write.value = read_bytes(reader);
         break;
     default:

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/io/store/backlog_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/schema.h"
@@ -73,7 +74,9 @@ static int add_item(struct database *database, const struct decoded_record *reco
                                 SQL_NUMBER(item.status), SQL_NUMBER(item.at_ms)));
     if (sqlite3_changes(database->connection))
         digests_forget(&database->digests, item.series.first.job);
-    return outcome;
+    const bool settles_cause =
+        item.has_run ? item.status != LEDGER_OPEN && !hash_is_zero(&item.series.first.cause) : true;
+    return outcome || !settles_cause ? outcome : backlog_table_settle(database, &item.series);
 }
 
 #define SAME_CURSOR                                                                                          \
@@ -330,6 +333,7 @@ static int forget_job(struct database *database, const char *job)
         "DELETE FROM item WHERE job = ?1",
         "DELETE FROM cursor WHERE job = ?1",
         "DELETE FROM hold WHERE job = ?1",
+        "DELETE FROM backlog WHERE job = ?1",
         "DELETE FROM pruned WHERE job = ?1",
         "DELETE FROM omitted WHERE job = ?1"};
     struct run_id run;
@@ -366,6 +370,10 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return add_omitted(database, write);
     case EFFECT_WRITE_FORGET:
         return forget_job(database, write->job);
+    case EFFECT_WRITE_BACKLOG:
+    case EFFECT_WRITE_BACKLOG_DROP:
+    case EFFECT_WRITE_BACKLOG_DROP_LANE:
+        return backlog_table_write(database, write);
     case EFFECT_WRITE_RETAIN:
         return 0; // old history is deleted in small steps by commit_batches.c, not here
     }

@@ -87,6 +87,12 @@ static const char *const STEPS[] = {
      "ALTER TABLE state ADD lost_jobs TEXT;"),
     // For each job with waiting work, the time from which that work depends on its history (prune_storage.h).
     "CREATE TABLE hold (job TEXT PRIMARY KEY, since INTEGER NOT NULL) WITHOUT ROWID;",
+    ("CREATE TABLE backlog (job TEXT NOT NULL, lane INTEGER NOT NULL, stamp INTEGER NOT NULL, cause BLOB NOT "
+     "NULL,"
+     " version INTEGER NOT NULL, trigger INTEGER NOT NULL, target BLOB NOT NULL, until INTEGER NOT NULL,"
+     " encoded BLOB NOT NULL, UNIQUE (job, lane, stamp, cause));"
+     "CREATE INDEX backlog_cause ON backlog (cause);"
+     "CREATE INDEX backlog_stamp ON backlog (job, stamp);"),
 };
 
 size_t schema_version(void)

@@ -16,6 +16,8 @@
 //     cursor      how far each trigger has been scheduled, according to each signer's latest records
 //     segment     index from a run's output segments to ledger records
 //     event_log   the event log, shown by `katydid why`
+//     backlog     runs that are due and wait for their claim
+//     hold        how much of a job's history its waiting retries need
 //     meta        small key-value pairs
 //     state       one row: what the redo log needs, deletions for lack of space, and the last repair
 #ifndef NODE_IO_STORE_SCHEMA_H

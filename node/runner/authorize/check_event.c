@@ -374,7 +374,8 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         (struct rate_limit_after){check->job_hash, {{0}}, check->start->cause_record, check->context->now_ms};
     if (!trigger->all)
         check->after.upstream = job_hash_of(results[0].job, 0);
-    if (!rate_limit_allows_after(check->context->rate_limit, &check->after, starts_per_hour(check, trigger)))
+    if (check->definition.rate &&
+        !rate_limit_allows_after(check->context->rate_limit, &check->after, starts_per_hour(check, trigger)))
         return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : results[0].job,
                           starts_per_hour(check, trigger));
     check->upstream = proof;

@@ -164,7 +164,9 @@ static void on_output_saved(struct runner *runner, const struct frame *frame)
 
 static void on_file_settled(struct runner *runner, const struct frame *frame)
 {
-    if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
+    if (frame->batch == FRAME_BATCH_CANCELLED)
+        streams_cancel(&runner->streams, &frame->cause);
+    else if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
         watchers_keep(&runner->watchers, &frame->cause);
     else
         watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());

@@ -225,11 +225,24 @@ void streams_settle(struct streams *streams, const struct hash *token, bool is_h
     }
 }
 
+void streams_cancel(struct streams *streams, const struct hash *definition)
+{
+    for (size_t i = 0; i < streams->count; i++) {
+        struct streams_item *item = streams->items[i];
+        for (; hash_equal(&item->definition, definition) && item->command.line_count;
+             item->cancelled_count++) {
+            CLEANUP(buffer_deinit) struct buffer line = {0};
+            stream_command_pop(&item->command, &line);
+        }
+    }
+}
+
 // --- reports ---
 
 static bool has_unrecorded(const struct streams_item *item)
 {
-    return item->command.lost_count || item->command.too_long_count || !hash_is_zero(&item->drop_token);
+    return item->cancelled_count || item->command.lost_count || item->command.too_long_count ||
+           !hash_is_zero(&item->drop_token);
 }
 
 static void report_dropped(struct streams *streams, struct streams_item *item, uint64_t now_ms)
@@ -244,6 +257,9 @@ static void report_dropped(struct streams *streams, struct streams_item *item, u
         }
         if (command->lost_count)
             reason_append(&reason, reason_make(REASON_STREAM_LINES_LOST, command->lost_count).packed);
+        if (item->cancelled_count)
+            reason_append(&reason, reason_make(REASON_STREAM_LINES_CANCELLED, item->cancelled_count).packed);
+        item->cancelled_count = 0;
         reason_copy(item->drop_reason, sizeof item->drop_reason, reason.packed);
         clock_entropy(item->drop_token.b, sizeof item->drop_token.b);
         command->lost_count = command->too_long_count = 0;

@@ -54,8 +54,9 @@ struct streams_item { // the stream of one job
 
     struct hash drop_token; // identifies the record of dropped lines that is being written, or zero
     char drop_reason[FRAME_REASON_SIZE];
-    uint64_t drop_ms;     // earliest time for the next such record
-    uint32_t saved_count; // the number of waiting lines on disk
+    uint64_t drop_ms;         // earliest time for the next such record
+    uint32_t cancelled_count; // lines that were cancelled and have no record yet
+    uint32_t saved_count;     // the number of waiting lines on disk
 
     bool is_full, is_rate_limited;   // since the backlog was last empty
     uint64_t too_long_until_ms;      // until when the status mentions overlong lines
@@ -101,5 +102,8 @@ bool streams_spawned(struct streams *streams, const struct spawn_pool_result *do
 bool streams_reap(struct streams *streams, pid_t pid);
 bool streams_has(const struct streams *streams, pid_t pid);
 bool streams_is_live(const struct streams *streams, const struct run_id *id);
+
+// Discards the lines that wait behind those on offer, and has their number recorded.
+void streams_cancel(struct streams *streams, const struct hash *definition);
 
 #endif

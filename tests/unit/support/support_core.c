@@ -7,6 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"
 #include "tests/unit/support/support_nodes.h"
@@ -75,6 +76,7 @@ static void connect(struct support_core *core)
                                        .sources = &core->sources,
                                        .runs = &core->runs,
                                        .permits = &core->permits};
+    triggers_init(&core->schedule);
     connect_upper(core);
 }
 
@@ -174,9 +176,12 @@ void support_core_deinit(struct support_core *core)
     completions_deinit(&core->sources.completions);
     free(core->sources.stored_joins.keys);
     member_events_deinit(&core->sources.member_events);
+    backlogs_deinit(&core->schedule.backlogs);
+    custom_events_deinit(&core->sources.custom_events);
     owners_deinit(&core->jobs.owners);
     jobs_deinit(&core->jobs);
     ledger_writer_deinit(&core->ledger.writer);
+    timer_queue_deinit(&core->self.timers);
     zones_deinit(&core->self.zones);
     quarantine_deinit(&core->self.quarantine);
     event_set_deinit(&core->self.events);
@@ -477,4 +482,10 @@ struct bytes support_core_last_sent(const struct support_core *core, const struc
                                     enum message_type type)
 {
     return support_core_sent(core, to, type, support_core_count_sent(core, to, type) - 1);
+}
+
+void support_core_run_timers(struct support_core *core)
+{
+    while (timer_queue_run(&core->self.timers, core->self.now_ms))
+        ;
 }

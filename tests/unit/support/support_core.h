@@ -99,4 +99,7 @@ struct bytes support_core_sent(const struct support_core *core, const struct nod
 struct bytes support_core_last_sent(const struct support_core *core, const struct node_id *to,
                                     enum message_type type);
 
+// Runs the timers that have expired, as the end of a step of the real core does.
+void support_core_run_timers(struct support_core *core);
+
 #endif

@@ -18,11 +18,11 @@
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
-#include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/upstream_warnings.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 
@@ -184,7 +184,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
             "job %s already exists; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
             name_short_job(name), name_short_job(name));
     RETURN_IF_ERROR(join_key_choose(job, 1, &session, arena));
-    RETURN_IF_ERROR(default_rate_choose(job, 1, &session));
+    RETURN_IF_ERROR(upstream_warnings_print(job, 1, &session));
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));

@@ -18,12 +18,12 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
-#include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/upstream_warnings.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
@@ -533,7 +533,7 @@ int commands_apply(const struct command_line *line)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
     RETURN_IF_ERROR(join_key_choose(plan.set.jobs, plan.set.job_count, &plan.session, &plan.set.arena));
-    RETURN_IF_ERROR(default_rate_choose(plan.set.jobs, plan.set.job_count, &plan.session));
+    RETURN_IF_ERROR(upstream_warnings_print(plan.set.jobs, plan.set.job_count, &plan.session));
     RETURN_IF_ERROR(make_plan(line, &plan));
     RETURN_IF_ERROR(check_cycles(&plan));
     RETURN_IF_ERROR(check_nodes(&plan));

@@ -21,12 +21,12 @@
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/set_options.h"
 #include "node/cli/output/print.h"
-#include "node/cli/validate/default_rate.h"
 #include "node/cli/validate/dependency_cycle.h"
 #include "node/cli/validate/job_webhook.h"
 #include "node/cli/validate/join_key.h"
 #include "node/cli/validate/preflight_warnings.h"
 #include "node/cli/validate/resource_demand.h"
+#include "node/cli/validate/upstream_warnings.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
 
@@ -189,7 +189,7 @@ static int apply_edits(struct editing *editing)
     if (status == COMMAND_DONE)
         status = join_key_choose(job, 1, editing->session, &editing->set.arena);
     if (status == COMMAND_DONE)
-        status = default_rate_choose(job, 1, editing->session);
+        status = upstream_warnings_print(job, 1, editing->session);
     if (status != COMMAND_DONE) {
         print_notice("your text is in %s", editing->path);
         return status;
@@ -237,7 +237,7 @@ static int set(const struct command_line *line, struct editing *editing)
     const struct hash wanted = definition_schedule(&job.definition), present = definition_schedule(before);
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
-    RETURN_IF_ERROR(default_rate_choose(&job, 1, editing->session));
+    RETURN_IF_ERROR(upstream_warnings_print(&job, 1, editing->session));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_future(line, &job.definition, before));

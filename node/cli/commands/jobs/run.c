@@ -427,6 +427,9 @@ static int cancel(const struct command_line *line, struct session *session, cons
     struct run_request request = new_request(RUN_REQUEST_CANCEL, view, WITHIN_MS_DEFAULT);
     if (target)
         request.run = *target;
+    // Nodes act on a cancellation at once and keep it until it expires. It must outlast every earlier event.
+    request.not_after_ms = request.not_before_ms + LIMIT_EVENT_MS_MAX;
+    request.not_before_ms = request.not_after_ms - LIMIT_RUN_REQUEST_MS_MAX;
     RETURN_IF_ERROR(put_request(session, &request, &record_id));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",

@@ -56,16 +56,20 @@ static bool is_named(const struct definition *definition, const char *downstream
     return is_named;
 }
 
-void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
-                                    const struct job *job, const struct definition *replaced)
+struct span { // indexes into the completions
+    size_t first, end;
+};
+
+static void init_span(struct completions_view *view, const struct trigger_sources *sources,
+                      const struct job *job, const struct definition *replaced, struct span span)
 {
     const struct completions *store = &sources->completions;
     const int64_t earliest_ms = cause_earliest_ms(sources->jobs, job);
-    *view = (struct completions_view){.results = base_alloc(store->count + 1, sizeof *view->results),
-                                      .items = base_alloc(store->count + 1, sizeof *view->items),
+    *view = (struct completions_view){.results = base_alloc(span.end - span.first + 1, sizeof *view->results),
+                                      .items = base_alloc(span.end - span.first + 1, sizeof *view->items),
                                       .jobs = sources->jobs,
                                       .is_per_node = job->spec.is_per_node};
-    for (size_t i = 0; i < store->count; i++) {
+    for (size_t i = span.first; i < span.end; i++) {
         const struct completions_item *item = store->items[i];
         bool of_hook = completions_is_hook(sources, item->occurrence.job);
         if (!completions_is_final(sources, item) || !completions_is_followed(sources, job, item) ||
@@ -77,6 +81,46 @@ void completions_view_init_replaced(struct completions_view *view, const struct 
         view->results[view->count].is_hook = of_hook;
         view->items[view->count++] = item;
     }
+}
+
+void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
+                                    const struct job *job, const struct definition *replaced)
+{
+    init_span(view, sources, job, replaced, (struct span){0, sources->completions.count});
+}
+
+// Returns true if a run can depend on several results: those of a join, or a retry and the task that it
+// repeats.
+static bool combines_results(const struct trigger_sources *sources, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(sources->jobs, job);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].all)
+            return true;
+    return job->spec.is_per_node;
+}
+
+void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, uint64_t serial)
+{
+    const struct completions *store = &sources->completions;
+    size_t first = combines_results(sources, job) ? 0 : store->count;
+    while (first && store->items[first - 1]->serial > serial)
+        first--;
+    init_span(view, sources, job, NULL, (struct span){first, store->count});
+}
+
+void completions_view_init_cause(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, const struct hash *cause)
+{
+    const struct completions *store = &sources->completions;
+    size_t end = combines_results(sources, job) ? 0 : store->count;
+    while (end && !hash_equal(&store->items[end - 1]->result.occurrence.hash, cause))
+        end--;
+    // A success is the last word on its run, whereas a failure may be one of several attempts
+    const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK;
+    init_span(view, sources, job, NULL,
+              is_enough ? (struct span){end - 1, end} : (struct span){0, store->count});
 }
 
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,

@@ -9,6 +9,8 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 
+#include <stdlib.h>
+
 static struct event_set_trust trust_of(const struct trigger_sources *sources)
 {
     return (struct event_set_trust){&sources->self->authority, &sources->self->directory};
@@ -37,6 +39,7 @@ static void warn_full(struct trigger_sources *sources)
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
+    struct custom_events *events = &sources->custom_events;
     struct event_set *set = &sources->self->events;
     const struct event_set_trust trust = trust_of(sources);
     int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
@@ -47,9 +50,8 @@ int custom_events_add(struct trigger_sources *sources, struct bytes envelope, en
     result->text = event_set_outcome_text(outcome);
     switch (outcome) {
     case 0:
-        if (sources->self->is_ready) // evaluate triggers now, unless that was done a moment ago
-            sources_check_at(sources, MAX_OF(sources->self->now_ms,
-                                             sources->custom_events.checked_ms + CUSTOM_EVENTS_CHECK_MS));
+        if (sources->self->is_ready)
+            *APPEND(events->arrived, events->arrived_count, events->arrived_capacity) = result->id.hash;
         return 0;
     case EVENT_SET_KNOWN:
         return INGEST_KNOWN;
@@ -89,4 +91,18 @@ struct reason custom_events_explain(const struct trigger_sources *sources, const
         item->is_from_node ? NULL : authority_log_find_operator(&sources->self->authority, &item->signer);
     return reason_make(REASON_BY_EVENT, item->name,
                        operator_ ? operator_->name : fleet_node_name(sources->fleet, &item->signer));
+}
+
+void custom_events_clear_index(struct custom_events *events)
+{
+    while (events->index_count)
+        free(events->index[--events->index_count].name);
+    events->pattern_count = 0;
+}
+
+void custom_events_deinit(struct custom_events *events)
+{
+    custom_events_clear_index(events);
+    free(events->index);
+    free(events->arrived);
 }

@@ -1,16 +1,11 @@
 // custom_events.h - custom events emitted by operators and nodes, for jobs with an event trigger.
 //
 // An event is a signed record (kind 0x50) that every node stores until it expires (crdt/event_set.h). Events
-// spread by gossip and are repaired by anti-entropy, like the job table. A job's owner scans the events that
-// match the trigger's pattern and `from`. Which of them start a run is a pure function of the event set
-// (event_throttle.h), so a new owner reaches the same decision.
-//
-// Throttled events are recorded as one range, `skipped: throttled`. Events that wait for the hourly limit
-// raise a warning on the job, and are recorded as `missed` if they expire. An event that expires while no
-// node can run the job gets the outcome that a due time would get (scheduler/suspension_skips.h).
+// spread by gossip and are repaired by anti-entropy, like the job table. triggers/event_trigger.h turns them
+// into runs.
 //
 // An event storm costs bounded memory and CPU: the set is bounded, excess events are rejected before
-// signature verification, and triggers are evaluated at most once per CUSTOM_EVENTS_CHECK_MS.
+// signature verification, and an event touches only the jobs that wait for its name.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
 
@@ -22,15 +17,22 @@
 struct trigger_sources;
 
 enum {
-    CUSTOM_EVENTS_CHECK_MS = 50,
     CUSTOM_EVENTS_REPORT_MS = 60000, // minimum interval between "too many events" warnings
-    // An event that is still unable to start a run this close to its expiry is given up
-    CUSTOM_EVENTS_LAST_MS = 2000,
+};
+
+struct custom_events_listener {
+    char *name;   // owned; the name or pattern that the job waits for
+    uint32_t job; // index of the job
 };
 
 struct custom_events {
-    uint64_t checked_ms; // monotonic time of the last trigger evaluation
-    uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
+    struct hash *arrived; // owned; ids of the events that the triggers have not seen yet
+    size_t arrived_count, arrived_capacity;
+    // Owned. The first `pattern_count` have wildcards, and the others are sorted by name.
+    struct custom_events_listener *index;
+    size_t index_count, index_capacity, pattern_count;
+    bool is_index_stale;
+    uint64_t warned_ms; // monotonic time of the last "too many events" warning, or 0 if none
 };
 
 // Stores a custom event's record; called by ingest_record(). Returns 0, or an ingest_outcome whose
@@ -42,5 +44,8 @@ void custom_events_recheck(struct trigger_sources *sources);
 void custom_events_tick(struct trigger_sources *sources); // drops expired events; call once per second
 // Returns a description, for users, of the custom event that the hash `cause` identifies and of its sender.
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause);
+
+void custom_events_deinit(struct custom_events *events);
+void custom_events_clear_index(struct custom_events *events);
 
 #endif

@@ -11,6 +11,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -58,8 +59,10 @@ static struct completions_downstream make_downstream(struct job *job, const stru
                                                      size_t index)
 {
     const struct definition_trigger *trigger = &definition->triggers[index];
-    struct completions_downstream downstream = {
-        .job = job, .outcome = trigger->outcome, .trigger = (uint16_t)index};
+    struct completions_downstream downstream = {.job = job,
+                                                .schedule_version = definition->schedule_version,
+                                                .outcome = trigger->outcome,
+                                                .trigger = (uint16_t)index};
     for (size_t i = 0; i < trigger->job_count; i++)
         buffer_add(&downstream.patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
     return downstream;
@@ -91,7 +94,8 @@ void completions_refresh(struct trigger_sources *sources)
         struct job *job = sources->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
-        store->rate_max = MAX_OF(store->rate_max, definition ? definition->rate : 0);
+        if (definition)
+            store->rate_max = MAX_OF(store->rate_max, definition->rate ? definition->rate : UINT32_MAX);
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
                 *APPEND(store->downstreams, store->downstream_count, store->downstream_capacity) =
@@ -180,6 +184,26 @@ bool completions_awaits(const struct completions_downstream *downstream, const s
 
 // --- storing completions ---
 
+// Returns true if a run that the item has triggered is claimed and may still need it for a start.
+static bool has_open_run(const struct trigger_sources *sources, const struct completions_item *item)
+{
+    const struct completions *store = &sources->completions;
+    for (size_t i = 0; i < store->downstream_count + store->replaced_count; i++) {
+        const struct completions_downstream *downstream = i < store->downstream_count
+                                                              ? &store->downstreams[i]
+                                                              : &store->replaced[i - store->downstream_count];
+        const struct attempts_key key = {.schedule_version = downstream->schedule_version,
+                                         .trigger = downstream->trigger,
+                                         .target = jobs_target(sources->jobs, downstream->job),
+                                         .cause = item->result.occurrence.hash};
+        const struct attempts_row *due = attempts_find(&downstream->job->attempts, &key);
+        if (due &&
+            run_task_of_attempts(jobs_definition(sources->jobs, downstream->job), due).status == LEDGER_OPEN)
+            return true;
+    }
+    return false;
+}
+
 // Removes the oldest items while there are too many or they are too old, except those that a join needs.
 static void evict_old(struct trigger_sources *sources)
 {
@@ -191,7 +215,7 @@ static void evict_old(struct trigger_sources *sources)
         struct completions_item *item = store->items[at];
         if (item->serial > sources->joins.serial)
             joins_update(sources);
-        if (item->is_pinned) {
+        if (item->is_pinned || has_open_run(sources, item)) {
             pinned_size += item->envelope.size;
             at++;
             continue;
@@ -203,14 +227,6 @@ static void evict_old(struct trigger_sources *sources)
 }
 
 static_assert(COMPLETIONS_COUNT_MAX < ATTEMPTS_CAUSE_COUNT, "a run must stay in memory as long as its cause");
-
-int64_t completions_expiring_ms(const struct trigger_sources *sources)
-{
-    const struct completions *store = &sources->completions;
-    if (store->count < COMPLETIONS_COUNT_MAX / 8 * 7 && store->size < COMPLETIONS_SIZE_MAX / 8 * 7)
-        return 0;
-    return MIN_OF(store->items[store->count / 8]->result.ended_ms, sources->self->wall_ms);
-}
 
 static bool is_stored(const struct completions *store, const struct event_row *row, uint32_t position)
 {
@@ -436,4 +452,64 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 bool completions_has_pending(const struct trigger_sources *sources)
 {
     return sources->completions.processed != sources->completions.serial;
+}
+
+// --- proofs in the backlog ---
+
+void completions_save(const struct completions_item *item, struct buffer *out)
+{
+    buffer_add(out, &item->record, sizeof item->record);
+    buffer_add_u32(out, item->index);
+    buffer_add_u32(out, item->position);
+    buffer_add_u32(out, (uint32_t)item->envelope.size);
+    buffer_add(out, item->envelope.data, item->envelope.size);
+}
+
+void completions_restore(struct trigger_sources *sources, struct bytes proof)
+{
+    struct completions *store = &sources->completions;
+    const uint64_t serial = store->serial;
+    completions_refresh(sources);
+    for (struct reader reader = reader_of(proof); reader.rest.size && !reader.failed;) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct event_row row = {0}, single;
+        reader_copy(&reader, &row.record, sizeof row.record);
+        row.index = reader_u32(&reader);
+        const uint32_t position = reader_u32(&reader);
+        row.envelope = reader_bytes(&reader, reader_u32(&reader));
+        if (!is_stored(store, &row, position) && row_decode(&arena, &row) &&
+            row_single(&row, position, &single))
+            add_run(sources, &single, position);
+    }
+    for (size_t i = store->count; i-- > 0 && store->items[i]->serial > serial;)
+        store->items[i]->is_recalled = true;
+}
+
+// A breadth-first search along the triggers.
+bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job)
+{
+    const struct completions *store = &sources->completions;
+    struct completions_downstream *own = NULL;
+    completions_refresh(sources);
+    for (size_t i = 0; !own && i < store->downstream_count; i++)
+        own = store->downstreams[i].job == job ? &store->downstreams[i] : NULL;
+    if (!own || own->cycle != CYCLE_UNKNOWN)
+        return own && own->cycle == CYCLE_YES;
+    AUTO_FREE const struct job **reached = base_alloc(store->downstream_count + 1, sizeof *reached);
+    AUTO_FREE bool *is_followed = base_alloc(store->downstream_count, sizeof *is_followed);
+    reached[0] = job;
+    own->cycle = CYCLE_NO;
+    for (size_t next = 0, count = 1; next < count; next++) {
+        const struct job *from = reached[next];
+        for (size_t i = 0; i < store->downstream_count; i++) {
+            const struct completions_downstream *to = &store->downstreams[i];
+            if (is_followed[i] || !(is_wanted(to, from->name, from->spec.is_hook, LEDGER_OK) ||
+                                    is_wanted(to, from->name, from->spec.is_hook, LEDGER_FAILED)))
+                continue;
+            is_followed[i] = true;
+            reached[count++] = to->job;
+            own->cycle = to->job == job ? CYCLE_YES : own->cycle;
+        }
+    }
+    return own->cycle == CYCLE_YES;
 }

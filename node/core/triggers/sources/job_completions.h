@@ -5,7 +5,7 @@
 // from disk or received. The downstream job's owner starts an occurrence for each new one that the ledger
 // does not have yet:
 //
-//   record --> completions_add --> dependency_trigger_scan (owner) --> schedule_fire --> started
+//   record --> completions_add --> dependency_trigger_scan --> backlog_add
 //                 |
 //                 +--> offered to the owners and replicas of downstream jobs (completion_delivery.h)
 //
@@ -16,7 +16,7 @@
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
 //
-// Only the newest COMPLETIONS_COUNT_MAX completions are kept.
+// Only the newest COMPLETIONS_COUNT_MAX completions are kept, and those that a claimed run needs.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 #define NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 
@@ -59,9 +59,11 @@ struct completions_item {
 
 struct completions_downstream { // one `after` trigger of a downstream job
     struct job *job;            // borrowed
+    uint64_t schedule_version;
     enum definition_outcome outcome;
-    uint16_t trigger;       // index in the job's definition
-    struct buffer patterns; // owned; concatenated NUL-terminated job name patterns
+    uint16_t trigger;                                  // index in the job's definition
+    enum { CYCLE_UNKNOWN, CYCLE_NO, CYCLE_YES } cycle; // caches completions_is_in_cycle()
+    struct buffer patterns;                            // owned; concatenated NUL-terminated job name patterns
 };
 
 struct completions {
@@ -114,8 +116,6 @@ bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_item *item);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
-// Returns the wall time up to which completions will soon be evicted for lack of space, or 0.
-int64_t completions_expiring_ms(const struct trigger_sources *sources);
 // Returns true if some upstream results have not been checked against the downstream jobs yet.
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
@@ -136,6 +136,11 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
 // Does the same for the job's earlier version `replaced`, or for its current one if that is NULL.
 void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
                                     const struct job *job, const struct definition *replaced);
+// These two leave out what cannot bear on the items after `serial`, or on the run for `cause`.
+void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, uint64_t serial);
+void completions_view_init_cause(struct completions_view *view, const struct trigger_sources *sources,
+                                 const struct job *job, const struct hash *cause);
 void completions_view_deinit(struct completions_view *view);
 // Describes a trigger of `job`. The result is valid until another job's definition is looked up.
 struct upstream_trigger completions_trigger(const struct trigger_sources *sources, const struct job *job,
@@ -146,5 +151,12 @@ bool completions_find(const struct upstream_trigger *of, const struct completion
                       struct completions_found *ret);
 // Returns the wall time at which the last of the results that trigger the run ended.
 int64_t completions_last_end_ms(const struct completions_view *view, const struct completions_found *found);
+
+// Appends the item's signed record to the proof of a row of the backlog.
+void completions_save(const struct completions_item *item, struct buffer *out);
+// Adds the items of such a proof again if they have been evicted. They trigger nothing.
+void completions_restore(struct trigger_sources *sources, struct bytes proof);
+// Returns true if the job depends on itself, through other jobs.
+bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job);
 
 #endif

@@ -172,13 +172,12 @@ bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key
     return due && due->attempt_count;
 }
 
-size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        count += cause_is_of(job, due, trigger) &&
-                 attempts_first_claimed_ms(due) > sources->self->wall_ms - CAUSE_HOUR_MS;
+        count += cause_is_of(job, due, trigger) && attempts_first_claimed_ms(due) > since_ms;
     }
     return count;
 }
@@ -246,4 +245,33 @@ bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t
     return attempts_is_event(&due->key) && due->key.trigger == trigger &&
            due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
            !jobs_is_task(job, &due->key.target);
+}
+
+int64_t cause_order_ms(const struct trigger_sources *sources, const struct job *job,
+                       const struct attempts_row *due)
+{
+    const int64_t triggered_ms = cause_triggered_ms(sources, job, &due->key);
+    return triggered_ms ? triggered_ms : due->earliest_claim_ms;
+}
+
+int64_t cause_last_started_ms(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+{
+    int64_t last_ms = INT64_MIN;
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (cause_is_of(job, &job->attempts.items[i], trigger))
+            last_ms = MAX_OF(last_ms, cause_order_ms(sources, job, &job->attempts.items[i]));
+    return last_ms;
+}
+
+void cause_keep_runs(const struct trigger_sources *sources, struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
+        struct attempts_row *due = &job->attempts.items[i];
+        if (due->needed_ms || !due->settled_ms || due->settled_ms > sources->self->wall_ms - CAUSE_LATE_MS)
+            continue;
+        const struct event_set_item *event = event_set_find(&sources->self->events, &due->key.cause);
+        const struct table_run_request *row =
+            table_find_run_request(&sources->self->table, &(struct record_id){due->key.cause});
+        due->needed_ms = event ? event->expires_ms : row ? row->body.not_after_ms : 0;
+    }
 }

@@ -46,9 +46,8 @@ bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key
 // Returns true if `due` is an occurrence of this trigger, in the job's current schedule, that has at least
 // one attempt. Only event-triggered occurrences count, and not their individual tasks.
 bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger);
-// Returns how many occurrences of the trigger had their first attempt assigned to a node within the last
-// CAUSE_HOUR_MS.
-size_t cause_count_recent(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+// Returns how many occurrences of the trigger were first claimed after wall time `since_ms`.
+size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms);
 
 // Returns the due time to report for an event-triggered run: the boot time plus the delay for a boot trigger,
 // otherwise the current time.
@@ -80,5 +79,15 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
 // Returns what triggered the occurrence: "boot", "event main/deploy from anna".
 struct reason cause_explain(const struct trigger_sources *sources, const struct job *job,
                             const struct attempts_key *key);
+
+// Returns the wall time by which a claimed run is ordered: that of cause_triggered_ms(), or else of its first
+// claim.
+int64_t cause_order_ms(const struct trigger_sources *sources, const struct job *job,
+                       const struct attempts_row *due);
+// Returns the latest such time among the trigger's runs, or INT64_MIN if there is none.
+int64_t cause_last_started_ms(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+// Notes in the job's runs until when their event or run request is valid, so that they stay in memory for as
+// long.
+void cause_keep_runs(const struct trigger_sources *sources, struct job *job);
 
 #endif

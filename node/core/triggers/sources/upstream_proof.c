@@ -51,7 +51,10 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
     if (!trigger || trigger->kind != DEFINITION_AFTER)
         return false;
     if (run_version_is_of_schedule(job, key)) {
-        completions_view_init(view, sources, job);
+        if (trigger->outcome == DEFINITION_OUTCOME_NOT_OK)
+            completions_view_init(view, sources, job);
+        else
+            completions_view_init_cause(view, sources, job, &key->cause);
         const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
         return find_cause(&of, view, &key->cause, ret);
     }

@@ -237,7 +237,7 @@ static void one_failing_job_silences_no_other_alert(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(4, 2, "2026-09-22 10:00:20");
-    const struct sim_job alert = {.name = "alert", .waits = &ALERT, .work = {"for=100"}};
+    const struct sim_job alert = {.name = "alert", .waits = &ALERT, .rate = 60, .work = {"for=100"}};
     const struct sim_job poll = {.name = "poll", .every_ms = SECONDS(20), .work = {"for=100", "exit=1"}};
     struct sim_job backup = broken;
     backup.every_ms = HOURS(1);

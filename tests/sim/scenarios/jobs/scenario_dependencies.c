@@ -80,7 +80,7 @@ static void runs_that_wait_for_the_rate_survive_restarts(void **state)
         sim_run(sim, SECONDS(5));
     }
     for (size_t hour = 0; hour < 3; hour++) {
-        assert_int_equal(scenario_starts(sim, "b"), hour ? 4 : 2);
+        assert_int_equal(scenario_starts(sim, "b"), 2 * (hour + 1));
         sim_run(sim, MINUTES(30));
         for (size_t i = 0; i < sim->node_count; i++) {
             sim_node_kill(sim->nodes[i]);
@@ -90,12 +90,12 @@ static void runs_that_wait_for_the_rate_survive_restarts(void **state)
         }
         sim_run(sim, MINUTES(26));
     }
-    assert_int_equal(scenario_starts(sim, "b"), 4);
+    assert_int_equal(scenario_starts(sim, "b"), 7);
     size_t missed = 0;
     scenario_request(sim->nodes[0],
                      &(struct control_request){.kind = CONTROL_RUNS, .job = "main/b", .run = ""},
                      count_missed, &missed);
-    assert_int_equal(missed, 3);
+    assert_int_equal(missed, 0);
     scenario_end(sim);
 }
 

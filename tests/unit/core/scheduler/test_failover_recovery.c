@@ -270,7 +270,10 @@ static void run_for_changed_files_awaits_no_offline_node(void **state)
     struct definition definition = support_definition("ingest");
     definition.triggers = &on_file;
     struct job *job = support_core_job(core, &definition);
-    assert_true(schedule_fire(&core->schedule, job, 0, &(struct hash){{1}}));
+    assert_true(schedule_fire(&core->schedule, job,
+                              &(struct attempts_key){.schedule_version = job->spec.schedule_version,
+                                                     .target = jobs_target(&core->jobs, job),
+                                                     .cause = {{1}}}));
     const struct attempts_key key = job->pending.items[0].key;
     jobs_clear_pending(&core->jobs, job); // as after a restart
     support_core_advance(core, 1000);

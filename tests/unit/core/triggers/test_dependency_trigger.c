@@ -1,8 +1,9 @@
 // test_dependency_trigger.c - tests that a downstream job becomes due once for each upstream result, within
 // age and rate limits.
-#include "node/core/triggers/dependency_rate.h"
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/upstream_proof.h"
+#include "node/core/triggers/triggers.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -21,6 +22,8 @@ static const struct definition_trigger after_backup = {
 
 static struct job *job_with(struct definition definition, const struct definition_trigger *trigger)
 {
+    definition.busy = DEFINITION_BUSY_ALLOW; // so that no run waits for its turn
+    definition.max_parallel = 64;
     definition.triggers = trigger;
     support_core_advance(core, 1000);
     struct job *job = support_core_job(core, &definition);
@@ -57,6 +60,7 @@ static void add_result(const char *job, int64_t minute, int64_t ago_ms)
 static size_t count_due(const struct job *job)
 {
     dependency_trigger_tick(&core->schedule);
+    support_core_run_timers(core);
     return job->pending.count;
 }
 
@@ -71,6 +75,7 @@ static void each_result_makes_the_job_due_once(void **state)
     assert_int_equal(count_due(job), 2);
     job->events.upstream_serial = 0; // simulate a new owner, which rescans all results
     dependency_trigger_scan(&core->schedule, job);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 2);
 }
 
@@ -107,7 +112,9 @@ static void rate_limit_applies_per_upstream_job(void **state)
     (void)state;
     static const char *const any[] = {"main/*"};
     const struct definition_trigger after_any = {.kind = DEFINITION_AFTER, .jobs = any, .job_count = 1};
-    struct job *job = job_with(support_definition("report"), &after_any);
+    struct definition definition = support_definition("report");
+    definition.rate = DEFINITION_RATE_DEFAULT;
+    struct job *job = job_with(definition, &after_any);
     for (int64_t i = 1; i <= DEFINITION_RATE_DEFAULT + 5; i++)
         add_result("main/poll", i, 0);
     assert_int_equal(count_due(job), DEFINITION_RATE_DEFAULT);
@@ -129,12 +136,15 @@ static void results_beyond_the_rate_wait_and_expire_in_one_record(void **state)
     assert_int_equal(count_due(job), 2);
     support_core_advance(core, HOUR_MS + 1000);
     dependency_trigger_scan(&core->schedule, job);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 4);
     for (int i = 0; i < 120; i++) {
         support_core_advance(core, MINUTE_MS / 2);
         job->events.upstream_serial = 0;
         dependency_trigger_scan(&core->schedule, job);
-        rate_tick(&core->schedule, job, 0);
+        support_core_run_timers(core);
+        triggers_scan(&core->schedule, job);
+        support_core_run_timers(core);
     }
     assert_int_equal(job->pending.count, 4);
     assert_int_equal(core->ledger.writer.skip_count, 1);
@@ -185,10 +195,11 @@ static void waiting_result_runs_although_later_runs_were_evicted(void **state)
     support_core_advance(core, HOUR_MS + 1000);
     job->attempts.forgotten_ms = core->self.wall_ms;
     dependency_trigger_scan(&core->schedule, job);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 2);
 }
 
-static void waiting_result_that_a_burst_evicts_is_missed(void **state)
+static void waiting_result_that_a_burst_evicts_still_runs(void **state)
 {
     (void)state;
     static const char *const scrub[] = {"main/scrub"};
@@ -198,8 +209,10 @@ static void waiting_result_that_a_burst_evicts_is_missed(void **state)
     for (int64_t i = 0; i < COMPLETIONS_COUNT_MAX; i++)
         add_result("main/scrub", i, 0);
     dependency_trigger_scan(&core->schedule, job);
-    assert_int_equal(core->ledger.writer.skip_count, 1);
-    assert_int_equal(reason_code(core->ledger.writer.skips[0].reason), REASON_RATE_EXPIRED);
+    support_core_run_timers(core);
+    support_core_advance(core, HOUR_MS + 1000);
+    assert_int_equal(count_due(job), 2);
+    assert_true(completions_prove(&core->sources, job, &job->pending.items[1].key));
 }
 
 // A replica evicts the owner's finished runs. Those of other triggers say nothing about upstream results.
@@ -237,6 +250,7 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
     assert_int_equal(count_due(job), 0);
     job->ownership.role = OWNER_STATE_OWNER;
     dependency_trigger_scan(&core->schedule, job);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
 }
 
@@ -251,7 +265,7 @@ int main(void)
         SUPPORT_CORE_TEST(result_that_expires_without_an_owner_is_missed),
         SUPPORT_CORE_TEST(result_whose_run_was_evicted_is_not_repeated),
         SUPPORT_CORE_TEST(waiting_result_runs_although_later_runs_were_evicted),
-        SUPPORT_CORE_TEST(waiting_result_that_a_burst_evicts_is_missed),
+        SUPPORT_CORE_TEST(waiting_result_that_a_burst_evicts_still_runs),
         SUPPORT_CORE_TEST(new_owner_starts_a_waiting_result_after_many_other_runs),
         SUPPORT_CORE_TEST(only_owner_triggers_and_new_owner_catches_up),
     };

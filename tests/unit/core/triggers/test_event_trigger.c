@@ -3,6 +3,7 @@
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/triggers/triggers.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 
@@ -29,6 +30,8 @@ static struct definition_trigger on(const char *pattern)
 static struct job *job_with(const struct definition_trigger *trigger)
 {
     struct definition definition = support_definition("import");
+    definition.busy = DEFINITION_BUSY_ALLOW; // so that no run waits for its turn
+    definition.max_parallel = 64;
     definition.triggers = trigger;
     support_core_advance(core, SECOND_MS); // only events after the schedule's start count
     return support_core_job(core, &definition);
@@ -57,7 +60,8 @@ static struct hash emit(const struct envelope_signer *signer, const char *name, 
 
 static size_t evaluate(struct job *job)
 {
-    event_trigger_scan(&core->schedule, job, 0);
+    triggers_list(&core->schedule, job);
+    support_core_run_timers(core);
     return job->pending.count;
 }
 
@@ -112,13 +116,11 @@ static void debounce_starts_the_last_of_a_burst(void **state)
         last = emit(&core->keys.alice, "usb", MINUTE_MS);
         assert_int_equal(evaluate(job), 0);
     }
-    uint64_t again_ms = sources_deadline_ms(&core->sources);
-    core->sources.check.check_ms = 0;
+    support_core_advance(core, 5 * SECOND_MS - 1);
     assert_int_equal(evaluate(job), 0);
-    again_ms = sources_deadline_ms(&core->sources); // the trigger schedules its own next evaluation
-    assert_in_range(again_ms - core->self.now_ms, 5 * SECOND_MS, 5 * SECOND_MS + 1);
-    support_core_advance(core, (int64_t)(again_ms - core->self.now_ms));
-    assert_int_equal(evaluate(job), 1);
+    support_core_advance(core, 2);
+    support_core_run_timers(core);
+    assert_int_equal(job->pending.count, 1);
     assert_memory_equal(&job->pending.items[0].key.cause, &last, sizeof last);
 }
 

@@ -2,6 +2,7 @@
 // missed.
 #include "node/core/triggers/backfill.h"
 #include "node/core/triggers/manual_runs.h"
+#include "node/core/triggers/triggers.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -46,6 +47,7 @@ static void submit(const struct run_request *request)
     record.id = support_sign_run_request(&core->keys.alice, request, &record.envelope);
     support_core_add_record(core, record);
     manual_runs_resume(&core->schedule, "main/backup");
+    support_core_run_timers(core);
 }
 
 static void run_request_is_executed_once(void **state)
@@ -54,6 +56,7 @@ static void run_request_is_executed_once(void **state)
     const struct run_request request = request_of(RUN_REQUEST_RUN);
     submit(&request);
     manual_runs_resume(&core->schedule, "main/backup"); // every new owner does this again
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_MANUAL);
 }
@@ -100,11 +103,14 @@ static void expired_request_is_recorded_as_missed(void **state)
     submit(&request);
     job->ownership.role = OWNER_STATE_OWNER;
     support_core_advance(core, 10 * MINUTE_MS + 1999);
-    manual_runs_tick(&core->schedule);
+    manual_runs_resume(&core->schedule, "main/backup");
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     support_core_advance(core, 1);
-    manual_runs_tick(&core->schedule);
-    manual_runs_tick(&core->schedule);
+    manual_runs_resume(&core->schedule, "main/backup");
+    support_core_run_timers(core);
+    manual_runs_resume(&core->schedule, "main/backup");
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.skip_count, 1);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
 }
@@ -124,6 +130,7 @@ static void backfill_runs_the_requested_due_times(void **state)
         assert_true(attempts_is_backfill(&job->pending.items[i].key));
     }
     manual_runs_resume(&core->schedule, "main/backup");
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 3);
 }
 
@@ -157,6 +164,7 @@ static void cancel_ends_active_and_pending_runs(void **state)
     for (const struct table_run_request *row = NULL; (row = table_next_run_request(&core->self.table, row));)
         if (hash_equal(&row->record->id.hash, &id.hash))
             manual_runs_execute(&core->schedule, row);
+    support_core_run_timers(core);
     assert_true(core->runs.items[0]->is_cancelled);
     assert_int_equal(job->pending.count, 0);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_CANCELLED);

@@ -41,6 +41,7 @@ static const struct effect_write *next_boot_done(void)
 static void tick(struct job *job)
 {
     triggers_scan(&core->schedule, job);
+    support_core_run_timers(core);
     triggers_finish_boot(&core->schedule);
 }
 
@@ -59,6 +60,7 @@ static void a_boot_starts_each_job_once_after_its_delay(void **state)
     tick(job);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_BOOT);
+    tick(job);
     const struct effect_write *done = next_boot_done();
     assert_int_equal(done->value.data[0], 7);
     sources_load(&core->sources, done->value); // simulate a process restart within the same boot
@@ -72,6 +74,7 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
     job->ownership.role = OWNER_STATE_NONE;
     core->sources.check.boot[0] = 7;
+    job->ranking.records_skips = true;
     triggers_ready(&core->schedule);
     support_core_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
     tick(job);
@@ -80,6 +83,7 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
     tick(job);
     assert_false(job->events.awaits_boot);
     assert_non_null(next_boot_done());
+    assert_int_equal(reason_code(core->ledger.writer.skips[0].reason), REASON_BOOT_EXPIRED);
 }
 
 static void boot_trigger_needs_a_job_tied_to_a_node(void **state)
@@ -107,11 +111,14 @@ static void a_file_that_changed_starts_its_job_once(void **state)
     seen.start.definition = job->spec.definition_id;
     seen.start.cause_record.b[0] = 1;
     triggers_on_file(&core->schedule, &seen);
+    support_core_run_timers(core);
     triggers_on_file(&core->schedule, &seen); // the runner repeats the event until it is settled
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
     seen.start.definition.b[0] ^= 1; // an event for a superseded definition
     seen.start.cause_record.b[0] = 2;
     triggers_on_file(&core->schedule, &seen);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
 }
 
@@ -122,6 +129,7 @@ static int offer_batch(const struct job *job, uint8_t token, enum frame_batch ba
                                 .batch = batch,
                                 .start = {.definition = job->spec.definition_id, .cause_record = {{token}}}};
     triggers_on_file(&core->schedule, &offer);
+    support_core_run_timers(core);
     const struct frame *answer = support_core_next_frame(core, FRAME_FILE_SETTLED);
     return answer ? answer->ok : -1;
 }
@@ -199,10 +207,13 @@ static void leaving_member_triggers_matching_jobs(void **state)
     support_core_advance(core, 1000);
     leave(&elsewhere);
     triggers_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 0);
     leave(&there);
     triggers_tick(&core->schedule); // the job is triggered without delay
+    support_core_run_timers(core);
     triggers_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
     assert_int_equal(job->pending.items[0].cause, FRAME_MEMBER);
 }
@@ -219,6 +230,7 @@ static void old_membership_event_does_not_trigger(void **state)
     leave(&second);
     support_core_advance(core, MEMBER_EVENTS_NEW_MS);
     triggers_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);
 }
 
@@ -228,15 +240,21 @@ static void membership_starts_are_rate_limited_per_hour(void **state)
     struct node_id ids[DEFINITION_RATE_DEFAULT + 2];
     for (uint8_t i = 0; i < COUNT_OF(ids); i++)
         ids[i] = support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
-    struct job *job = job_with(&on_leave, DEFINITION_SPREAD_ONE);
+    struct definition definition = support_definition("greet");
+    definition.triggers = &on_leave;
+    definition.busy = DEFINITION_BUSY_ALLOW; // so that no run waits for its turn
+    definition.max_parallel = 64;
+    struct job *job = support_core_job(core, &definition);
     support_core_advance(core, 1000);
     for (size_t i = 0; i < COUNT_OF(ids); i++)
         leave(&ids[i]);
     triggers_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_int_equal(job->pending.count, DEFINITION_RATE_DEFAULT);
     assert_int_equal(reason_code(jobs_warning(job)), REASON_RATE_WAITING);
     support_core_advance(core, MEMBER_EVENTS_NEW_MS - 1000);
     triggers_scan(&core->schedule, job);
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.skip_count, 1);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
     assert_int_equal(core->ledger.writer.skips[0].count, 2);

@@ -102,12 +102,12 @@ static void claimed_causes_are_known_and_counted_per_hour(void **state)
     claim(job, 2, core->self.wall_ms + HOUR_MS);
     assert_true(cause_is_known(&core->sources, job, 0, &(struct hash){{1}}));
     assert_false(cause_is_known(&core->sources, job, 0, &(struct hash){{3}}));
-    assert_int_equal(cause_count_recent(&core->sources, job, 0), 2);
+    assert_int_equal(cause_count_since(job, 0, core->self.wall_ms - CAUSE_HOUR_MS), 2);
     support_core_advance(core, CAUSE_HOUR_MS);
-    assert_int_equal(cause_count_recent(&core->sources, job, 0), 1);
-    assert_int_equal(cause_count_recent(&core->sources, job, 1), 0);
+    assert_int_equal(cause_count_since(job, 0, core->self.wall_ms - CAUSE_HOUR_MS), 1);
+    assert_int_equal(cause_count_since(job, 1, core->self.wall_ms - CAUSE_HOUR_MS), 0);
     job->spec.schedule_version++; // claims under the previous schedule no longer count
-    assert_int_equal(cause_count_recent(&core->sources, job, 0), 0);
+    assert_int_equal(cause_count_since(job, 0, core->self.wall_ms - CAUSE_HOUR_MS), 0);
 }
 
 static void unknown_event_cannot_be_described(void **state)

@@ -1,4 +1,4 @@
-#include "node/cli/validate/default_rate.h"
+#include "node/cli/validate/upstream_warnings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ enum { SAMPLE_COUNT = 64 }; // due times among which the shortest interval is so
 
 struct pace { // how many runs an upstream job can have in an hour
     char job[NAME_JOB_SIZE];
-    uint32_t usual, peak;           // by its schedule alone; and with catch-up, events and a margin
+    uint32_t usual;                 // by its schedule alone
     bool has_tasks, is_per_node;    // its runs are fan-outs; they take place on every node
     const struct definition *draft; // borrowed; its definition if that is about to be signed too
 };
@@ -62,34 +62,25 @@ static int64_t shortest_interval_ms(const struct due *due)
     return shortest_ms;
 }
 
-static void add_schedule(const struct definition *definition, int64_t interval_ms, struct pace *pace)
+static void add_schedule(int64_t interval_ms, struct pace *pace)
 {
-    const uint32_t usual = (uint32_t)(HOUR_MS / MAX_OF(interval_ms, LIMIT_PERIOD_MS_MIN));
-    pace->usual += usual;
-    pace->peak += 2 * MAX_OF(usual, 1U);
-    if (definition->catch_up == DEFINITION_CATCH_UP_ALL)
-        pace->peak += (uint32_t)MIN_OF(definition_catch_up_ms(definition, interval_ms) / interval_ms,
-                                       DEFINITION_CATCH_UP_COUNT_MAX);
+    pace->usual += (uint32_t)(HOUR_MS / MAX_OF(interval_ms, LIMIT_PERIOD_MS_MIN));
 }
 
 static void measure(const struct definition *definition, struct pace *pace)
 {
     CLEANUP(preview_close) struct preview preview = {0};
     struct preview_error error;
-    pace->usual = pace->peak = 0;
+    pace->usual = 0;
     pace->has_tasks = definition->fanout.kind != 0;
     pace->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (preview_open_definition(definition, "UTC", &preview, &error) == 0)
         for (size_t i = 0; i < preview.due_count; i++)
-            add_schedule(definition, shortest_interval_ms(preview.dues[i]), pace);
+            add_schedule(shortest_interval_ms(preview.dues[i]), pace);
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         if (trigger->kind == DEFINITION_EVERY && trigger->from_end)
-            add_schedule(definition, (int64_t)trigger->period_ms, pace);
-        else if (trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_STREAM ||
-                 trigger->kind == DEFINITION_MEMBER || trigger->kind == DEFINITION_AFTER ||
-                 trigger->throttle_ms)
-            pace->peak += definition_rate(definition, trigger);
+            add_schedule((int64_t)trigger->period_ms, pace);
     }
 }
 
@@ -131,25 +122,11 @@ static struct pace fastest_upstream(const struct paces *paces, const struct defi
         const struct definition_trigger *trigger = &definition->triggers[i];
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
             const struct pace *pace = find(paces, trigger->jobs[k]);
-            if (pace && pace->peak > fastest.peak)
+            if (pace && pace->usual > fastest.usual)
                 fastest = *pace;
         }
     }
     return fastest;
-}
-
-// Raises the job's rate to what its upstream jobs need now. Returns true if it has changed.
-static bool raise_rate(const struct paces *paces, struct definition *definition)
-{
-    const uint32_t peak = fastest_upstream(paces, definition).peak,
-                   rate = MIN_OF(peak, (uint32_t)LIMIT_RATE_MAX);
-    if (rate <= DEFINITION_RATE_DEFAULT || rate <= definition->rate)
-        return false;
-    definition->rate = rate;
-    struct pace *own = find_own(paces, definition);
-    if (own)
-        measure(definition, own);
-    return true;
 }
 
 static void warn_if_too_low(const struct paces *paces, const struct definition *definition)
@@ -175,7 +152,7 @@ static void warn_of_inputs(const struct paces *paces, const struct definition *d
     }
 }
 
-int default_rate_choose(struct job_schema_job *jobs, size_t count, struct session *session)
+int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct session *session)
 {
     CLEANUP(paces_deinit) struct paces paces = {0};
     for (size_t i = 0; i < count; i++)
@@ -183,20 +160,12 @@ int default_rate_choose(struct job_schema_job *jobs, size_t count, struct sessio
             add_upstream_jobs(&paces, &jobs[i].definition.triggers[k]);
     if (!paces.count)
         return COMMAND_DONE;
-    AUTO_FREE bool *is_given = base_alloc(count, sizeof *is_given);
     for (size_t i = 0; i < count; i++) {
         struct pace *own = find_own(&paces, &jobs[i].definition);
         if (own)
             own->draft = &jobs[i].definition;
-        is_given[i] = jobs[i].definition.rate != 0;
     }
     RETURN_IF_ERROR(measure_all(&paces, session));
-    // Each round passes the rates further along the chains. Rates only grow and are bounded, so this ends.
-    for (bool has_changed = true; has_changed;) {
-        has_changed = false;
-        for (size_t i = 0; i < count; i++)
-            has_changed |= !is_given[i] && raise_rate(&paces, &jobs[i].definition);
-    }
     for (size_t i = 0; i < count; i++) {
         warn_if_too_low(&paces, &jobs[i].definition);
         warn_of_inputs(&paces, &jobs[i].definition);

@@ -1,0 +1,313 @@
+#include "node/core/backlog/backlog.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { RETRY_MS = 1000 }; // pause after a failed read
+
+static int compare_rows(const struct backlog_row *a, const struct backlog_row *b)
+{
+    if (a->stamp != b->stamp)
+        return a->stamp < b->stamp ? -1 : 1;
+    return memcmp(&a->key.cause, &b->key.cause, sizeof a->key.cause);
+}
+
+static int compare_with_row(const void *item, const void *row)
+{
+    return compare_rows(&((const struct backlog_item *)item)->row, row);
+}
+
+static void move_edge(struct backlog_lane *lane, const struct backlog_row *row)
+{
+    lane->edge.stamp = row->stamp;
+    lane->edge.key.cause = row->key.cause;
+}
+
+static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *row)
+{
+    const int64_t id = backlog_row_lane(row);
+    if (!job->backlog) {
+        job->backlog = base_alloc(1, sizeof *job->backlog);
+        job->backlog->job = job;
+    }
+    struct backlog *backlog = job->backlog;
+    struct backlog_lane *lane = FIND_BY(backlog->lanes, backlog->lane_count, id, &id);
+    if (lane)
+        return lane;
+    lane = APPEND(backlog->lanes, backlog->lane_count, backlog->lane_capacity);
+    *lane = (struct backlog_lane){.id = id, .edge = *row, .wait = REASON_WAITS_FOR_TURN};
+    lane->edge.expired = "";
+    lane->edge.proof = (struct bytes){0};
+    return lane;
+}
+
+static void free_backlog(struct backlogs *backlogs, struct job *job)
+{
+    struct backlog *backlog = job->backlog;
+    for (size_t i = 0; i < backlog->lane_count; i++) {
+        for (size_t k = 0; k < backlog->lanes[i].count; k++)
+            buffer_deinit(&backlog->lanes[i].head[k].encoded);
+        free(backlog->lanes[i].head);
+    }
+    timer_stop(&backlogs->jobs->self->timers, &backlog->timer);
+    free(backlog->lanes);
+    free(backlog);
+    job->backlog = NULL;
+}
+
+void backlogs_deinit(struct backlogs *backlogs)
+{
+    for (size_t i = 0; i < backlogs->jobs->count; i++)
+        if (backlogs->jobs->items[i]->backlog)
+            free_backlog(backlogs, backlogs->jobs->items[i]);
+    free(backlogs->reading);
+}
+
+bool backlog_is_responsible(const struct job *job)
+{
+    return job->row && (job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips);
+}
+
+void backlog_wake(struct backlogs *backlogs, struct job *job, uint64_t delay_ms)
+{
+    struct self *self = backlogs->jobs->self;
+    if (job->backlog)
+        timer_start(&self->timers, &job->backlog->timer, self->now_ms + delay_ms, backlogs->admit,
+                    backlogs->context);
+}
+
+// Returns the row's item, which is added unless it is there. The head may outgrow its bound until the next
+// flush.
+static struct backlog_item *get_item(struct backlogs *backlogs, struct job *job,
+                                     const struct backlog_row *row)
+{
+    struct backlog_lane *lane = get_lane(job, row);
+    size_t at;
+    if (sorted_find(SORTED(lane->head, lane->count, compare_with_row), row, &at))
+        return &lane->head[at];
+    struct backlog_item *item = SORTED_INSERT(lane->head, lane->count, lane->capacity, at);
+    *item = (struct backlog_item){.added_ms = backlogs->jobs->self->now_ms};
+    backlog_row_encode(job->name, row, &item->encoded);
+    const char *name = backlog_row_decode(buffer_view(&item->encoded), &item->row);
+    assert(name);
+    return item;
+}
+
+void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
+{
+    assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
+    if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
+        return;
+    row.incarnation = job->incarnation;
+    row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
+    get_item(backlogs, job, &row);
+    backlog_wake(backlogs, job, 0);
+}
+
+size_t backlog_count_ready(const struct backlog_lane *lane)
+{
+    size_t count = lane->query ? 0 : lane->count;
+    while (count && lane->tail_count && compare_rows(&lane->head[count - 1].row, &lane->edge) > 0)
+        count--;
+    return count;
+}
+
+// --- writing ---
+
+static void write_row(struct backlogs *backlogs, enum effect_write_kind kind, const struct buffer *encoded)
+{
+    const struct effect_write write = {
+        .kind = kind, .class = EFFECT_WRITE_MUST, .can_wait = true, .value = buffer_view(encoded)};
+    outbox_write(&backlogs->jobs->self->outbox, &write);
+}
+
+static void store(struct backlogs *backlogs, struct backlog_item *item)
+{
+    if (!item->is_stored)
+        write_row(backlogs, EFFECT_WRITE_BACKLOG, &item->encoded);
+    item->is_stored = true;
+}
+
+void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t at, enum backlog_exit exit)
+{
+    assert(at < lane->count);
+    struct backlog_item *item = &lane->head[at];
+    if (exit == BACKLOG_SET_ASIDE && item->row.proof.size)
+        store(backlogs, item);
+    if (exit == BACKLOG_SET_ASIDE)
+        lane->has_set_aside |= item->is_stored;
+    if (exit == BACKLOG_DROPPED && item->is_stored)
+        write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP, &item->encoded);
+    buffer_deinit(&item->encoded);
+    SORTED_REMOVE(lane->head, lane->count, at);
+}
+
+// --- reading ---
+
+static void start_read(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+{
+    CLEANUP(buffer_deinit) struct buffer edge = {0};
+    struct self *self = backlogs->jobs->self;
+    assert(!lane->query && lane->count <= BACKLOG_HEAD_COUNT);
+    backlog_row_encode(job->name, &lane->edge, &edge);
+    lane->query = query_id_new(self, QUERY_BACKLOG);
+    *APPEND(backlogs->reading, backlogs->reading_count, backlogs->reading_capacity) = job->backlog;
+    outbox_query(&self->outbox, &(struct effect_query){.query = lane->query,
+                                                       .kind = EFFECT_QUERY_BACKLOG,
+                                                       .job = job->name,
+                                                       .ids = buffer_view(&edge),
+                                                       .from = (uint32_t)(BACKLOG_HEAD_COUNT - lane->count)});
+}
+
+// Ignores further rows of the lane's query, if it has one.
+static void end_read(struct backlogs *backlogs, const struct job *job, struct backlog_lane *lane)
+{
+    for (size_t i = 0; lane->query; i++) {
+        assert(i < backlogs->reading_count);
+        if (backlogs->reading[i] != job->backlog)
+            continue;
+        SORTED_REMOVE(backlogs->reading, backlogs->reading_count, i);
+        lane->query = 0;
+    }
+}
+
+static struct backlog_lane *find_reader(const struct backlogs *backlogs, uint64_t query, struct job **ret_job)
+{
+    for (size_t i = 0; i < backlogs->reading_count; i++) {
+        const struct backlog *backlog = backlogs->reading[i];
+        struct backlog_lane *lane = FIND_BY(backlog->lanes, backlog->lane_count, query, &query);
+        *ret_job = backlog->job;
+        if (lane)
+            return lane;
+    }
+    return NULL;
+}
+
+void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list)
+{
+    struct job *job = NULL;
+    struct backlog_lane *lane = find_reader(backlogs, query, &job);
+    struct backlog_row row;
+    if (lane && list.size == sizeof(uint64_t)) {
+        lane->tail_count = reader_u64(&(struct reader){.rest = list});
+    } else if (lane && backlog_row_decode(list, &row)) {
+        move_edge(lane, &row);
+        get_item(backlogs, job, &row)->is_stored = true;
+    }
+}
+
+void backlog_on_rows_done(struct backlogs *backlogs, uint64_t query, bool failed)
+{
+    struct job *job = NULL;
+    struct backlog_lane *lane = find_reader(backlogs, query, &job);
+    if (!lane)
+        return;
+    end_read(backlogs, job, lane);
+    lane->has_set_aside |=
+        backlogs->jobs->self->storage != EVENT_STORAGE_OK; // rows may still wait to be written
+    backlog_wake(backlogs, job, failed ? RETRY_MS : 0);
+}
+
+void backlog_load(struct backlogs *backlogs, struct bytes encoded)
+{
+    struct backlog_row row;
+    const char *name = backlog_row_decode(encoded, &row);
+    struct job *job = name ? jobs_find(backlogs->jobs, name) : NULL;
+    if (job && job->row && job->incarnation == row.incarnation)
+        get_lane(job, &row)->has_set_aside = true;
+}
+
+// --- whole lanes ---
+
+void backlog_drop_lane(struct backlogs *backlogs, const struct job *job, struct backlog_lane *lane)
+{
+    CLEANUP(buffer_deinit) struct buffer edge = {0};
+    end_read(backlogs, job, lane);
+    while (lane->count)
+        buffer_deinit(&lane->head[--lane->count].encoded);
+    backlog_row_encode(job->name, &lane->edge, &edge);
+    write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP_LANE, &edge);
+    lane->tail_count = 0;
+    lane->has_set_aside = false;
+}
+
+void backlog_set_tail_aside(struct backlog_lane *lane)
+{
+    lane->has_set_aside |= lane->tail_count > 0;
+    lane->tail_count = 0;
+}
+
+// Moves the rows from index `count` on to the tail.
+static void spill(struct backlogs *backlogs, struct backlog_lane *lane, size_t count)
+{
+    for (; lane->count > count; lane->tail_count++) {
+        store(backlogs, &lane->head[--lane->count]);
+        buffer_deinit(&lane->head[lane->count].encoded);
+    }
+    if (count)
+        move_edge(lane, &lane->head[count - 1].row);
+}
+
+void backlog_rewind(struct backlogs *backlogs, struct job *job)
+{
+    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
+        struct backlog_lane *lane = &job->backlog->lanes[i];
+        if (!lane->has_set_aside)
+            continue;
+        end_read(backlogs, job, lane);
+        spill(backlogs, lane, 0);
+        lane->edge.stamp = 0;
+        lane->tail_count = MAX_OF(lane->tail_count, UINT64_C(1));
+        lane->has_set_aside = false;
+        lane->is_rewound = true;
+        start_read(backlogs, job, lane);
+    }
+    backlog_wake(backlogs, job, 0);
+}
+
+bool backlog_is_rewinding(const struct job *job)
+{
+    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++)
+        if (job->backlog->lanes[i].is_rewound)
+            return true;
+    return false;
+}
+
+static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+{
+    const size_t kept_count = MIN_OF(backlog_count_ready(lane), (size_t)BACKLOG_HEAD_COUNT);
+    // A trigger that lists its causes again repeats rows of the tail, which must then be counted anew
+    const bool needs_count = lane->count > kept_count + 1;
+    lane->is_rewound = false;
+    if (lane->count > kept_count)
+        spill(backlogs, lane, kept_count);
+    for (size_t i = 0; i < lane->count; i++)
+        if (lane->head[i].row.proof.size &&
+            backlogs->jobs->self->now_ms >= lane->head[i].added_ms + BACKLOG_STORE_MS)
+            store(backlogs, &lane->head[i]);
+    if (lane->tail_count && (!lane->count || needs_count) && backlog_is_responsible(job))
+        start_read(backlogs, job, lane);
+}
+
+void backlog_flush(struct backlogs *backlogs, struct job *job)
+{
+    struct backlog *backlog = job->backlog;
+    for (size_t i = backlog->lane_count; i-- > 0;) {
+        struct backlog_lane *lane = &backlog->lanes[i];
+        if (lane->query)
+            continue;
+        flush_lane(backlogs, job, lane);
+        if (lane->count || lane->tail_count || lane->has_set_aside)
+            continue;
+        free(lane->head);
+        SORTED_REMOVE(backlog->lanes, backlog->lane_count, i);
+    }
+    if (!backlog->lane_count)
+        free_backlog(backlogs, job);
+}

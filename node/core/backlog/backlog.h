@@ -1,0 +1,105 @@
+// backlog.h - the runs that are due and have no claim yet, for every kind of trigger without a calendar.
+//
+//     trigger --> backlog_add() --> waits in its lane --> backlog_admission.c --> claim, or skip record
+//
+// A trigger only says that a run is due, and may say so any number of times. The rows of one trigger form a
+// lane, in the order of their causes. The head of a lane is in memory; its tail is in the database, and is
+// read a page at a time. A run that starts at once is never written.
+//
+// The backlog is local and is derived from signed records. Most causes are known to every node, so only the
+// node that decides on the job's runs lists them, and its successor lists them again (triggers/triggers.h). A
+// row with a proof cannot be derived again. The job's replicas list it too, and each writes it once it has
+// waited for BACKLOG_STORE_MS.
+#ifndef NODE_CORE_BACKLOG_BACKLOG_H
+#define NODE_CORE_BACKLOG_BACKLOG_H
+
+#include "node/core/state/timer_queue.h"
+#include "node/ledger/backlog_row.h"
+#include "proto/reason/reason.h"
+
+struct job;
+struct jobs;
+
+enum {
+    BACKLOG_HEAD_COUNT = BOUND(64, 2), // rows of a lane that stay in memory
+    BACKLOG_STORE_MS = 2000,
+};
+
+struct backlog_item {
+    struct backlog_row row; // points into `encoded`
+    struct buffer encoded;  // owned
+    uint64_t added_ms;      // monotonic time
+    bool is_stored;
+};
+
+struct backlog_lane {
+    int64_t id;
+    struct backlog_item *head; // owned, in order
+    size_t count, capacity;
+    struct backlog_row edge; // the tail consists of the stored rows after this one
+    uint64_t tail_count;
+    uint64_t query;        // the disk query in progress, or 0
+    bool has_set_aside;    // stored rows have left the head without an outcome
+    bool is_rewound;       // the first page has yet to arrive after backlog_rewind()
+    enum reason_code wait; // why the first row waits
+    size_t budget;         // starts that the rate limit allowed when the lane was last examined
+};
+
+struct backlog { // of one job; exists only while the job has a lane
+    struct job *job;
+    struct timeout timer;
+    struct backlog_lane *lanes; // owned
+    size_t lane_count, lane_capacity;
+};
+
+struct backlogs {
+    struct jobs *jobs;
+    timer_callback *admit; // examines the backlog whose timer has expired
+    void *context;
+    struct backlog **reading; // owned list of those with a disk query in progress, once per query
+    size_t reading_count, reading_capacity;
+};
+
+void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are freed
+
+// Returns true if this node decides on the job's runs: as its owner, or in place of one if no node is
+// eligible.
+bool backlog_is_responsible(const struct job *job);
+// Says that a run is due. Copies the row, and fills in its incarnation, and `last_ms` if that is 0.
+void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row);
+// Has the job's backlog, if there is one, examined within `delay_ms`.
+void backlog_wake(struct backlogs *backlogs, struct job *job, uint64_t delay_ms);
+// Reads the rows again that were set aside. Call when this node takes the job over, or learns more about its
+// runs.
+void backlog_rewind(struct backlogs *backlogs, struct job *job);
+// Returns true until the first page has arrived after that. It may hold the proofs of runs that are claimed
+// already.
+bool backlog_is_rewinding(const struct job *job);
+
+// --- for backlog_admission.c ---
+
+// Returns how many rows at the start of the head are known to come before all of the tail.
+size_t backlog_count_ready(const struct backlog_lane *lane);
+
+enum backlog_exit {
+    BACKLOG_CLAIMED,   // a stored row stays until the outcome of its run is stored
+    BACKLOG_DROPPED,   // the run has an outcome, or needs none
+    BACKLOG_SET_ASIDE, // another node decides, or may have; the row returns with backlog_rewind() or from its
+                       // trigger
+};
+
+void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t at, enum backlog_exit exit);
+void backlog_drop_lane(struct backlogs *backlogs, const struct job *job,
+                       struct backlog_lane *lane); // also on disk
+void backlog_set_tail_aside(struct backlog_lane *lane);
+// Writes what must be written, asks for the next pages, and frees what is empty, which may be the job's whole
+// backlog.
+void backlog_flush(struct backlogs *backlogs, struct job *job);
+
+// --- rows from the disk ---
+
+void backlog_load(struct backlogs *backlogs, struct bytes encoded); // takes the value of BACKLOG_META
+void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list);
+void backlog_on_rows_done(struct backlogs *backlogs, uint64_t query, bool failed);
+
+#endif

@@ -1,0 +1,336 @@
+#include "node/core/backlog/backlog_admission.h"
+
+#include "node/core/job/blackout_state.h"
+#include "node/core/job/evidence.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
+#include "node/core/job/open_occurrences.h"
+#include "node/core/job/run_version.h"
+#include "node/core/replication/catch_up_turns.h"
+#include "node/core/scheduler/blackout_skip.h"
+#include "node/core/scheduler/concurrency_policy.h"
+#include "node/core/scheduler/failover_recovery.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension_skips.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/table_sync.h"
+#include "node/core/triggers/dropped_causes.h"
+#include "node/core/triggers/sources/run_cause.h"
+
+#include <assert.h>
+
+enum {
+    RECHECK_MS = 1000,
+    // A row that still waits this close to its expiry is given up, so that no failover comes between expiry
+    // and record
+    EXPIRING_MS = 2000,
+};
+
+struct pass { // one examination of one lane
+    struct schedule *schedule;
+    struct job *job;
+    struct backlog_lane *lane;
+    struct trigger_state *state; // NULL unless the lane is paced, and belongs to the job's current schedule
+    int64_t counted_ms;          // the trigger's drops up to this Unix time have their record
+    int64_t throttle_ms,
+        started_ms; // the trigger's throttle, and the time of the last cause that started a run
+};
+
+struct decision {
+    enum reason_code wait; // REASON_NONE if the row leaves the backlog
+    enum backlog_exit exit;
+};
+
+static struct decision waits(enum reason_code reason)
+{
+    return (struct decision){.wait = reason};
+}
+
+static struct decision leaves(enum backlog_exit exit)
+{
+    return (struct decision){.exit = exit};
+}
+
+static const struct backlog_source *source_of(const struct schedule *schedule, const struct backlog_row *row)
+{
+    return schedule->backlog_sources[row->kind];
+}
+
+static void restore(const struct pass *pass, const struct backlog_row *row)
+{
+    if (row->proof.size)
+        source_of(pass->schedule, row)->restore(pass->schedule, row);
+}
+
+// --- outcomes ---
+
+static struct decision close_row(const struct pass *pass, const struct backlog_row *row,
+                                 enum ledger_status status, const char *reason)
+{
+    restore(pass, row);
+    schedule_close(pass->schedule, pass->job, &row->key, status, reason);
+    return leaves(BACKLOG_DROPPED);
+}
+
+// Counts the row in the trigger's growing skip record, since a storm must not cost a record per cause.
+static struct decision count_row(const struct pass *pass, const struct backlog_row *row)
+{
+    if (stamp_wall_ms(row->stamp) > pass->counted_ms)
+        dropped_add(pass->schedule, pass->job, row->key.trigger, stamp_wall_ms(row->stamp));
+    return leaves(BACKLOG_DROPPED);
+}
+
+static struct decision expire(const struct pass *pass, const struct backlog_row *row, enum reason_code wait)
+{
+    const struct job *job = pass->job;
+    if (pass->schedule->self->storage == EVENT_STORAGE_FAILED ||
+        (job->suspension && !suspension_may_settle(pass->schedule, job)))
+        return waits(REASON_WAITS_FOR_NODE);
+    if (wait == REASON_WAITS_FOR_RATE && stamp_wall_ms(row->stamp) > pass->counted_ms)
+        return count_row(pass, row);
+    if (job->suspension)
+        return close_row(pass, row, job->suspension->status, job->suspension->reason);
+    return close_row(pass, row, LEDGER_MISSED, row->expired);
+}
+
+static struct decision claim(struct pass *pass, const struct backlog_row *row)
+{
+    const struct backlog_source *source = source_of(pass->schedule, row);
+    restore(pass, row);
+    if (source->claim)
+        source->claim(pass->schedule, pass->job, row);
+    else
+        schedule_fire(pass->schedule, pass->job, &row->key);
+    assert(pass->lane->budget > 0);
+    pass->lane->budget--;
+    pass->started_ms = stamp_wall_ms(row->stamp);
+    return leaves(BACKLOG_CLAIMED);
+}
+
+// --- the rules ---
+
+// Returns the Unix time after which the run may no longer be claimed. One that waits in line gets more time.
+static int64_t deadline_ms(const struct pass *pass, const struct backlog_row *row)
+{
+    const int64_t at_ms = MIN_OF(pass->schedule->self->wall_ms, row->expires_ms - EXPIRING_MS);
+    return row->last_ms > row->expires_ms && attempts_was_busy(&pass->job->attempts, &row->key, at_ms)
+               ? row->last_ms
+               : row->expires_ms;
+}
+
+static bool has_expired(const struct pass *pass, const struct backlog_row *row, enum reason_code wait)
+{
+    const int64_t at_ms = pass->schedule->self->wall_ms + (wait && pass->state ? EXPIRING_MS : 0);
+    return at_ms > row->expires_ms && (wait == REASON_WAITS_FOR_RATE || at_ms > deadline_ms(pass, row));
+}
+
+// Returns true if a node whose records we lack may have run it (job/evidence.h), and has the fleet asked
+// about it.
+static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
+{
+    const int64_t at_ms = stamp_wall_ms(row->stamp);
+    return at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job) &&
+           open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
+}
+
+// Returns true if records may be on their way that settle the row: a cancellation in a table sync, or the
+// outcome of an old cause, which only anti-entropy brings.
+static bool awaits_records(const struct pass *pass, const struct backlog_item *item)
+{
+    const struct backlog_row *row = &item->row;
+    const struct self *self = pass->schedule->self;
+    if (self->wall_ms < row->expires_ms - EXPIRING_MS)
+        return sync_may_concern(pass->schedule->net, stamp_wall_ms(row->stamp), item->added_ms);
+    if (!pass->state && self->wall_ms > row->last_ms && self->wall_ms < row->last_ms + EXPIRING_MS)
+        return true; // another node may have claimed it at the last moment
+    if (self->wall_ms <= row->expires_ms || pass->job->spec.is_per_node)
+        return false;
+    return catch_up_is_running(pass->schedule->ledger) ||
+           (row->last_ms > row->expires_ms &&
+            self->now_ms < pass->job->evidence.replica_ms + EVIDENCE_SYNC_MS);
+}
+
+// Returns why the run cannot be claimed yet, or REASON_NONE.
+static enum reason_code why_waiting(const struct pass *pass, const struct backlog_row *row)
+{
+    const struct backlog_source *source = source_of(pass->schedule, row);
+    if (!schedule_can_claim(pass->schedule, pass->job))
+        return REASON_WAITS_FOR_NODE;
+    if (pass->state && pass->state->warning && poison_guard_suspects(pass->schedule, pass->job))
+        return REASON_WAITS_FOR_NODE; // the guard would skip the whole backlog
+    if (pass->schedule->self->wall_ms < row->not_before_ms)
+        return REASON_WAITS_FOR_TIME;
+    if (!pass->lane->budget)
+        return REASON_WAITS_FOR_RATE;
+    if (pass->state && !concurrency_has_room(pass->schedule, pass->job, stamp_wall_ms(row->stamp)))
+        return REASON_WAITS_FOR_TURN;
+    return source->why_held ? source->why_held(pass->schedule, pass->job, row) : REASON_NONE;
+}
+
+static bool is_throttled(const struct pass *pass, const struct backlog_row *row)
+{
+    return pass->throttle_ms && pass->schedule->self->wall_ms >= row->not_before_ms &&
+           stamp_wall_ms(row->stamp) - pass->throttle_ms < pass->started_ms;
+}
+
+// Applies the rules to one row, and writes its claim or skip record. `ahead` is why an earlier row waits, if
+// one does.
+static struct decision decide(struct pass *pass, const struct backlog_item *item, enum reason_code ahead)
+{
+    struct schedule *schedule = pass->schedule;
+    struct job *job = pass->job;
+    const struct backlog_row *row = &item->row;
+    const struct backlog_source *source = source_of(schedule, row);
+    const int64_t at_ms = stamp_wall_ms(row->stamp);
+
+    if (attempts_is_handled(&job->attempts, &row->key)) {
+        if (item->is_stored)
+            restore(pass, row);
+        return leaves(attempts_find(&job->attempts, &row->key)->settled_ms ? BACKLOG_DROPPED
+                                                                           : BACKLOG_CLAIMED);
+    }
+    if (!backlog_is_responsible(job))
+        return row->proof.size && schedule->self->now_ms < item->added_ms + BACKLOG_STORE_MS
+                   ? waits(REASON_WAITS_FOR_NODE)
+                   : leaves(BACKLOG_SET_ASIDE);
+    if (source->is_due && !source->is_due(schedule, job, row))
+        return leaves(BACKLOG_DROPPED);
+    if (pass->state && blackout_skip_check(schedule, job, row->key.trigger, at_ms))
+        return leaves(BACKLOG_DROPPED);
+    if (is_throttled(pass, row))
+        return count_row(pass, row);
+    if (!source->is_local && is_in_doubt(pass, row))
+        return leaves(BACKLOG_SET_ASIDE);
+    if (recovery_cancels_cause(schedule, job, row->stamp))
+        return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
+    if (!source->is_local && awaits_records(pass, item))
+        return waits(REASON_WAITS_FOR_RECORDS);
+    if (row->proof.size && item->is_stored && low_water_covers(schedule->jobs, job, at_ms))
+        return close_row(pass, row, LEDGER_SKIPPED,
+                         reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
+
+    const enum reason_code wait = ahead ? ahead : why_waiting(pass, row);
+    if (wait == REASON_WAITS_FOR_RATE && !pass->state)
+        return close_row(pass, row, LEDGER_MISSED, REASON_CONST(TRIGGERS_EDITED));
+    if (has_expired(pass, row, wait))
+        return expire(pass, row, wait);
+    if (wait)
+        return waits(wait);
+    if (job->suspension) // paused, by an operator or by the circuit breaker, or drained
+        return close_row(pass, row, job->suspension->status, job->suspension->reason);
+    return claim(pass, row);
+}
+
+// --- lanes ---
+
+static size_t rate_budget(const struct pass *pass, const struct definition *definition)
+{
+    const struct backlog_row *row = &pass->lane->edge;
+    if (source_of(pass->schedule, row)->budget)
+        return source_of(pass->schedule, row)->budget(pass->schedule, pass->job, row);
+    const size_t rate = definition_rate(definition, &definition->triggers[row->key.trigger]);
+    return rate - MIN_OF(rate, cause_count_since(pass->job, row->key.trigger,
+                                                 pass->schedule->self->wall_ms - CAUSE_HOUR_MS));
+}
+
+// A lane of a replaced schedule keeps the budget that it had.
+static struct pass begin_pass(struct schedule *schedule, struct job *job, struct backlog_lane *lane)
+{
+    const struct attempts_key *key = &lane->edge.key;
+    struct pass pass = {.schedule = schedule, .job = job, .lane = lane};
+    if (!source_of(schedule, &lane->edge)->is_paced)
+        lane->budget = SIZE_MAX;
+    else if (backlog_is_responsible(job) && key->schedule_version == job->spec.schedule_version &&
+             key->trigger < job->trigger_count)
+        pass.state = &job->triggers[key->trigger];
+    if (!pass.state)
+        return pass;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    lane->budget = rate_budget(&pass, definition);
+    pass.counted_ms = dropped_until_ms(pass.state);
+    pass.throttle_ms = (int64_t)definition->triggers[key->trigger].throttle_ms;
+    pass.started_ms = pass.throttle_ms ? cause_last_started_ms(schedule->sources, job, key->trigger) : 0;
+    return pass;
+}
+
+static void admit_lane(struct schedule *schedule, struct job *job, struct backlog_lane *lane)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    struct pass pass = begin_pass(schedule, job, lane);
+    enum reason_code wait = REASON_NONE;
+    if (!backlog_is_responsible(job))
+        backlog_set_tail_aside(lane);
+    // Behind a row that waits, only those need a look that are about to expire.
+    for (size_t at = 0, count = backlog_count_ready(lane); count > 0; count--) {
+        const struct backlog_item *item = &lane->head[at];
+        const bool is_stuck =
+            wait && wall_ms < (wait == REASON_WAITS_FOR_TURN ? item->row.last_ms : item->row.expires_ms) -
+                                  EXPIRING_MS;
+        const struct decision decision = is_stuck ? waits(wait) : decide(&pass, item, wait);
+        if (!decision.wait)
+            backlog_remove(&schedule->backlogs, lane, at, decision.exit);
+        else if (at++ == 0)
+            wait = lane->wait = decision.wait;
+    }
+    if (wait == REASON_WAITS_FOR_TIME)
+        backlog_wake(&schedule->backlogs, job,
+                     (uint64_t)MAX_OF(
+                         MIN_OF(lane->head[0].row.not_before_ms, lane->head[0].row.expires_ms) - wall_ms, 1));
+    else if (wait)
+        backlog_wake(&schedule->backlogs, job, RECHECK_MS);
+    if (wait == REASON_WAITS_FOR_RATE)
+        dropped_warn_of_rate(schedule, job, &lane->head[0].row);
+    if (pass.state)
+        dropped_flush(schedule, job, pass.state->trigger);
+}
+
+static void admit(void *context, struct timeout *timer)
+{
+    struct schedule *schedule = context;
+    struct backlog *backlog = CONTAINER_OF(timer, struct backlog, timer);
+    struct job *job = backlog->job;
+    const bool was_rewinding = backlog_is_rewinding(job);
+    JOBS_WORK_ON(schedule->jobs, job);
+    for (size_t i = 0; i < backlog->lane_count; i++)
+        if (!backlog->lanes[i].query)
+            admit_lane(schedule, job, &backlog->lanes[i]);
+    backlog_flush(&schedule->backlogs, job);
+    if (was_rewinding)
+        schedule_job(schedule, job);
+}
+
+void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources)
+{
+    schedule->backlogs = (struct backlogs){.jobs = schedule->jobs, .admit = admit, .context = schedule};
+    schedule->backlog_sources = sources;
+}
+
+void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted, bool may_continue)
+{
+    const struct ledger_skip skip = dropped_end_outcome(is_deleted, job->spec.is_paused);
+    struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX] = {0};
+    dropped_end_schedule(schedule, job);
+    if (!job->backlog)
+        return;
+    for (size_t i = 0; i < job->backlog->lane_count; i++) {
+        struct backlog_lane *lane = &job->backlog->lanes[i];
+        const bool is_current = lane->edge.key.schedule_version == job->spec.schedule_version;
+        if (may_continue && (!is_current || lane->wait == REASON_WAITS_FOR_TURN))
+            continue;
+        if (is_current && source_of(schedule, &lane->edge)->is_paced && lane->count + lane->tail_count > 0) {
+            struct skip_range *range = &ranges[lane->edge.key.trigger];
+            const int64_t first_ms = stamp_wall_ms(lane->count ? lane->head[0].row.stamp : lane->edge.stamp);
+            range->first_ms = range->count ? MIN_OF(range->first_ms, first_ms) : first_ms;
+            range->last_ms = MAX_OF(range->last_ms,
+                                    lane->tail_count ? schedule->self->wall_ms
+                                                     : stamp_wall_ms(lane->head[lane->count - 1].row.stamp));
+            range->count += lane->count + lane->tail_count;
+        }
+        backlog_drop_lane(&schedule->backlogs, job, lane);
+    }
+    for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < job->trigger_count; i++)
+        if (ranges[i].count && ranges[i].first_ms)
+            schedule_write_range(schedule, job, &job->triggers[i], &ranges[i], &skip);
+    backlog_flush(&schedule->backlogs, job);
+    backlog_wake(&schedule->backlogs, job, 0);
+}

@@ -1,0 +1,40 @@
+// backlog_admission.h - decides for each row of the backlog whether its run is claimed, waits, or does not
+// happen.
+//
+// decide() in backlog_admission.c lists the rules in their order: duplicates, blackout, doubt, cancellation,
+// debounce, throttle, rate limit, expiry, pause and turn.
+#ifndef NODE_CORE_BACKLOG_BACKLOG_ADMISSION_H
+#define NODE_CORE_BACKLOG_BACKLOG_ADMISSION_H
+
+#include "node/core/backlog/backlog.h"
+
+struct schedule;
+
+// What admission needs to know about one kind of trigger. Each function may be NULL.
+struct backlog_source {
+    // True if the runs are subject to the rate limit, and are claimed only when their turn is near. Others
+    // are claimed at once, because an operator or the runner already bounds their number.
+    bool is_paced;
+    bool is_local; // no other node can have handled the cause
+    // Returns false if the cause no longer needs a run, for example because its signer was revoked.
+    bool (*is_due)(struct schedule *schedule, const struct job *job, const struct backlog_row *row);
+    // Returns why the run has to wait for something that only its trigger knows of, or REASON_NONE.
+    enum reason_code (*why_held)(struct schedule *schedule, const struct job *job,
+                                 const struct backlog_row *row);
+    // Returns how many more runs the lane may start within the hour. By default the job's rate applies to the
+    // trigger.
+    size_t (*budget)(struct schedule *schedule, const struct job *job, const struct backlog_row *row);
+    // Makes the row's proof available for the run's records and its start.
+    void (*restore)(struct schedule *schedule, const struct backlog_row *row);
+    // Claims the run. The default is schedule_fire().
+    void (*claim)(struct schedule *schedule, struct job *job, const struct backlog_row *row);
+};
+
+// Sets up `schedule->backlogs`. `sources` is indexed by enum backlog_kind, and must outlive the schedule.
+void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources);
+// Call before an edit or deletion ends the job's schedule. If `may_continue`, the runs that wait only for
+// their turn are claimed under the old version. The others get a skip record, because the next schedule takes
+// only later causes.
+void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted, bool may_continue);
+
+#endif

@@ -1,0 +1,62 @@
+#include "node/io/store/backlog_table.h"
+
+#include "node/io/store/database.h"
+#include "node/ledger/backlog_row.h"
+
+#define PLACE(job, row)                                                                                      \
+    SQL_TEXT(job), SQL_NUMBER(backlog_row_lane(&(row))), SQL_NUMBER((row).stamp), SQL_ID((row).key.cause)
+#define OF_LANE     " FROM backlog WHERE job = ?1 AND lane = ?2"
+#define AFTER_PLACE OF_LANE " AND (stamp, cause) > (?3, ?4)"
+
+int backlog_table_write(struct database *database, const struct effect_write *write)
+{
+    static const char add[] =
+        "INSERT OR IGNORE INTO backlog SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9 WHERE NOT EXISTS (SELECT 1 "
+        "FROM item INDEXED BY item_cause WHERE cause = ?4 AND job = ?1 AND version = ?5 AND trigger = ?6 AND "
+        "target = ?7 AND run IS NOT NULL AND status > 0)";
+    struct backlog_row row;
+    const char *job = backlog_row_decode(write->value, &row);
+    if (!job)
+        return 0;
+    const char *sql = write->kind == EFFECT_WRITE_BACKLOG        ? add
+                      : write->kind == EFFECT_WRITE_BACKLOG_DROP ? "DELETE" OF_LANE
+                                                                   " AND stamp = ?3 AND cause = ?4"
+                                                                 : "DELETE" OF_LANE;
+    return database_run(database, sql,
+                        SQL_VALUES(PLACE(job, row), SQL_NUMBER(row.key.schedule_version),
+                                   SQL_NUMBER(row.key.trigger), SQL_NODE(row.key.target),
+                                   SQL_NUMBER(row.last_ms), SQL_BYTES(write->value)));
+}
+
+int backlog_table_settle(struct database *database, const struct series *outcome)
+{
+#define OF_TRIGGER " WHERE job = ?1 AND version = ?3 AND trigger = ?4 AND target = ?5"
+    static const char one[] = "DELETE FROM backlog INDEXED BY backlog_cause" OF_TRIGGER " AND cause = ?6";
+    static const char range[] = "DELETE FROM backlog" OF_TRIGGER " AND stamp BETWEEN ?7 << 16 AND ?8 << 16";
+    return database_run(database, hash_is_zero(&outcome->first.cause) ? range : one,
+                        SQL_VALUES(SERIES_VALUES(outcome)));
+}
+
+static void emit(struct result_set *set, struct bytes list)
+{
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+}
+
+int backlog_table_read(struct result_set *set, const struct effect_query *query)
+{
+    CLEANUP(buffer_deinit) struct buffer rest = {0};
+    struct backlog_row after;
+    int64_t count = 0;
+    if (!backlog_row_decode(query->ids, &after))
+        return 0;
+    const struct sql_value *values = SQL_VALUES(PLACE(query->job, after), SQL_NUMBER(query->from));
+    int outcome = database_number(set->database, "SELECT COUNT(*)" AFTER_PLACE, values, &count);
+    sqlite3_stmt *rows = database_prepare(
+        set->database, "SELECT encoded" AFTER_PLACE " ORDER BY stamp, cause LIMIT ?5", values);
+    for (; !outcome && database_next(set->database, rows, &outcome); count--)
+        emit(set, database_column_bytes(rows, 0));
+    buffer_add_u64(&rest, (uint64_t)count);
+    if (!outcome)
+        emit(set, buffer_view(&rest));
+    return outcome;
+}

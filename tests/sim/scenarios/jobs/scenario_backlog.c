@@ -1,0 +1,320 @@
+// scenario_backlog.c - accepted work waits until it runs or is cancelled, and runs in order.
+#include "node/core/core_state.h"
+#include "tests/sim/world/scenario.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum kind { EVENT, UPSTREAM, REQUEST, KIND_COUNT };
+enum disturbance { CALM, FAILOVER, POWER_CUT, EDIT, DISTURBANCE_COUNT };
+
+enum { RUN_MS = 10000, COUNT = 2 * BACKLOG_HEAD_COUNT + 40 };
+
+static const char *const UP[] = {"main/up"};
+static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+static const struct definition_trigger ON_OTHER = {.kind = DEFINITION_EVENT, .name = "main/other"};
+
+struct trial {
+    struct sim *sim;
+    enum kind kind;
+    struct sim_job job;
+    struct hash *causes; // owned, in order
+    size_t count, capacity;
+};
+
+static struct trial begin(enum kind kind, size_t node_count, struct sim_job job)
+{
+    struct trial trial = {
+        .sim = scenario_begin(1, node_count, "2026-09-22 10:00:00"), .kind = kind, .job = job};
+    trial.job.name = "job";
+    trial.job.waits = kind == UPSTREAM ? &AFTER : &ON_GO;
+    trial.job.rate = kind == UPSTREAM ? 0 : LIMIT_RATE_MAX;
+    trial.job.work[0] = job.work[0] ? job.work[0] : "for=10000";
+    scenario_define(trial.sim->nodes[0],
+                    &(struct sim_job){.name = "up", .every_ms = HOURS(240), .work = {"for=10"}});
+    scenario_define(trial.sim->nodes[0], &trial.job);
+    sim_run(trial.sim, SECONDS(40));
+    return trial;
+}
+
+static void end(struct trial *trial)
+{
+    free(trial->causes);
+    scenario_end(trial->sim);
+}
+
+static void cause_runs(struct trial *trial, size_t count)
+{
+    struct sim *sim = trial->sim;
+    for (size_t i = 0; i < count; i++) {
+        const struct sim_record record = trial->kind == EVENT
+                                             ? sim_job_emit(sim, "go", HOURS(24))
+                                             : sim_job_run(sim, trial->kind == UPSTREAM ? "up" : "job");
+        struct hash cause = record.id.hash;
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+        sim_run(sim, 200);
+        for (size_t k = sim->check->start_count; trial->kind == UPSTREAM && k-- > 0;)
+            if (hash_equal(&sim->check->starts[k].cause, &record.id.hash))
+                cause = sim->check->starts[k].occurrence;
+        *APPEND(trial->causes, trial->count, trial->capacity) = cause;
+    }
+    sim_run(sim, SECONDS(5));
+}
+
+static void print_failure(const struct control_reply *reply, void *context)
+{
+    (void)context;
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status != LEDGER_OK)
+        print_error("%s: %s\n", ledger_status_text(reply->is.run.status),
+                    reason_text(reply->is.run.reason).text);
+}
+
+// Checks that the causes from `first` on have succeeded in order. `node` is SIZE_MAX for any node.
+static void assert_in_order(const struct trial *trial, size_t first, size_t node)
+{
+    const struct sim_check *check = trial->sim->check;
+    size_t next = first;
+    bool is_ordered = true;
+    assert_string_equal(trial->sim->failure, "");
+    for (const struct sim_start *start = check->starts; start < check->starts + check->start_count; start++) {
+        if (strcmp(start->job, "main/job") != 0 || start->status != LEDGER_OK ||
+            (node != SIZE_MAX && start->node != node) || spread_task_of(&start->target).number > 1)
+            continue;
+        if (next >= trial->count || !hash_equal(&start->cause, &trial->causes[next]))
+            is_ordered = false;
+        next++;
+    }
+    if (next != trial->count)
+        scenario_request(
+            trial->sim->nodes[trial->sim->node_count - 1],
+            &(struct control_request){.kind = CONTROL_RUNS, .job = "main/job", .run = "", .limit = 1000},
+            print_failure, NULL);
+    assert_int_equal(next, trial->count);
+    assert_true(is_ordered);
+}
+
+static int64_t count_rows(struct sim_node *node)
+{
+    int64_t count = 0;
+    assert_int_equal(database_number(&node->disk.database, "SELECT COUNT(*) FROM backlog", NULL, &count), 0);
+    return count;
+}
+
+static void cut_power(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, HOURS(3));
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_switch_on(sim->nodes[i]);
+}
+
+static void work_off(enum kind kind, enum disturbance disturbance, struct sim_job job)
+{
+    const bool is_per_node = job.spread == DEFINITION_SPREAD_ALL;
+    // The poison-job guard would take the death of two nodes with a shard each for the job's doing
+    struct trial trial = begin(kind, job.parts.kind && disturbance == POWER_CUT ? 1 : 3, job);
+    struct sim *sim = trial.sim;
+    print_message("kind %d, disturbance %d\n", kind, disturbance);
+    cause_runs(&trial, COUNT);
+    sim_run(sim, MINUTES(11) + SECONDS(5));
+    trial.job.waits = &ON_OTHER;
+    if (disturbance == FAILOVER)
+        sim_node_power_cut(is_per_node ? sim->nodes[0] : scenario_owner(sim, "job"));
+    else if (disturbance == POWER_CUT)
+        cut_power(sim);
+    else if (disturbance == EDIT)
+        scenario_define(sim->nodes[0], &trial.job);
+    sim_run(sim, (uint64_t)COUNT * RUN_MS - MINUTES(7));
+    assert_in_order(&trial, 0, is_per_node ? 2 : SIZE_MAX);
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_true(!sim->nodes[i]->is_on || count_rows(sim->nodes[i]) == 0);
+    end(&trial);
+}
+
+static void work_off_all(struct sim_job job)
+{
+    for (unsigned i = getenv("I") ? (unsigned)atoi(getenv("I")) : 0; i < KIND_COUNT * DISTURBANCE_COUNT; i++)
+        work_off(i % KIND_COUNT, i / KIND_COUNT, job);
+}
+
+static void every_cause_runs_in_order(void **state)
+{
+    (void)state;
+    work_off_all((struct sim_job){0});
+}
+
+static void every_cause_runs_in_order_on_every_node(void **state)
+{
+    (void)state;
+    work_off_all((struct sim_job){.spread = DEFINITION_SPREAD_ALL});
+}
+
+static void every_cause_runs_in_order_in_shards(void **state)
+{
+    (void)state;
+    work_off_all((struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 2}});
+}
+
+static void backlog_outlasts_the_cache_of_results(void **state)
+{
+    (void)state;
+    struct trial trial = begin(UPSTREAM, 1, (struct sim_job){.work = {"for=2000"}});
+    cause_runs(&trial, COMPLETIONS_COUNT_MAX + 600);
+    assert_true(count_rows(trial.sim->nodes[0]) > COMPLETIONS_COUNT_MAX);
+    sim_run(trial.sim, trial.count * 2000);
+    assert_in_order(&trial, 0, SIZE_MAX);
+    end(&trial);
+}
+
+static void run_that_starts_at_once_writes_no_row(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct trial trial = begin(kind, 3, (struct sim_job){0});
+        cause_runs(&trial, 1);
+        for (size_t i = 0; i < trial.sim->node_count; i++)
+            assert_int_equal(count_rows(trial.sim->nodes[i]), 0);
+        end(&trial);
+    }
+}
+
+static void retry_keeps_its_place(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct trial trial =
+            begin(kind, 3,
+                  (struct sim_job){
+                      .retry_times = 1, .retry_delay_ms = SECONDS(20), .work = {"for=100", "fails=1"}});
+        cause_runs(&trial, 5);
+        assert_int_equal(scenario_starts(trial.sim, "job"), 1);
+        sim_run(trial.sim, MINUTES(4));
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
+}
+
+static void later_run_replaces_a_retry_if_the_job_asks_for_that(void **state)
+{
+    (void)state;
+    struct trial trial = begin(EVENT, 1,
+                               (struct sim_job){.busy = DEFINITION_BUSY_REPLACE,
+                                                .retry_times = 1,
+                                                .retry_delay_ms = SECONDS(20),
+                                                .work = {"for=100", "fails=1"}});
+    cause_runs(&trial, 2);
+    sim_run(trial.sim, MINUTES(1));
+    assert_in_order(&trial, 1, SIZE_MAX);
+    end(&trial);
+}
+
+// Node 3 is off or cut off while the causes and the cancellation are issued.
+static void cancellation_covers_all_earlier_causes_and_no_later_one(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2 * KIND_COUNT; i++) {
+        struct trial trial =
+            begin(i / 2, 3, (struct sim_job){.spread = DEFINITION_SPREAD_ALL, .work = {"for=60000"}});
+        struct sim *sim = trial.sim;
+        print_message("case %u\n", i);
+        sim_net_isolate(sim, 2);
+        if (i % 2)
+            sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, SECONDS(30));
+        cause_runs(&trial, COUNT);
+        scenario_cancel(sim->nodes[0], "job");
+        sim_run(sim, SECONDS(5));
+        cause_runs(&trial, 1);
+        sim_net_heal_all(sim);
+        if (i % 2)
+            sim_node_switch_on(sim->nodes[2]);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(scenario_starts(sim, "job"), 2 + 3);
+        for (size_t node = 0; node < 3; node++)
+            assert_in_order(&trial, COUNT, node);
+        end(&trial);
+    }
+}
+
+struct listing {
+    uint32_t waiting_count, listed_count;
+};
+
+static void count_waiting(const struct control_reply *reply, void *context)
+{
+    struct listing *listing = context;
+    if (reply->kind == CONTROL_REPLY_QUEUE)
+        listing->waiting_count += reply->is.queue.waiting;
+    else if (reply->kind == CONTROL_REPLY_QUEUE_ENTRY)
+        listing->listed_count += reason_code(reply->is.queue_entry.waits_for) == REASON_WAITS_FOR_TURN;
+}
+
+static void queue_shows_what_waits_and_why(void **state)
+{
+    (void)state;
+    struct listing listing = {0};
+    struct trial trial = begin(EVENT, 3, (struct sim_job){.work = {"for=600000"}});
+    cause_runs(&trial, COUNT);
+    scenario_request(scenario_other(trial.sim, scenario_owner(trial.sim, "job")),
+                     &(struct control_request){.kind = CONTROL_QUEUE, .job = "", .run = "", .limit = 11},
+                     count_waiting, &listing);
+    assert_int_equal(listing.waiting_count, COUNT - 1);
+    assert_int_equal(listing.listed_count, 10);
+    scenario_delete(trial.sim->nodes[0], "job");
+    sim_run(trial.sim, SECONDS(5));
+    for (size_t i = 0; i < trial.sim->node_count; i++)
+        assert_int_equal(count_rows(trial.sim->nodes[i]), 0);
+    end(&trial);
+}
+
+static void dependency_cycle_keeps_the_default_rate(void **state)
+{
+    (void)state;
+    static const char *const JOB[] = {"main/job"};
+    static const struct definition_trigger BACK = {.kind = DEFINITION_AFTER, .jobs = JOB, .job_count = 1};
+    struct trial trial = begin(UPSTREAM, 1, (struct sim_job){.work = {"for=10"}});
+    scenario_define(trial.sim->nodes[0], &(struct sim_job){.name = "up", .waits = &BACK, .work = {"for=10"}});
+    cause_runs(&trial, 1);
+    sim_run(trial.sim, MINUTES(1));
+    assert_int_equal(scenario_starts(trial.sim, "job"), DEFINITION_RATE_DEFAULT);
+    end(&trial);
+}
+
+static void throttled_events_count_once_in_the_metrics(void **state)
+{
+    (void)state;
+    static const struct definition_trigger THROTTLED = {
+        .kind = DEFINITION_EVENT, .name = "main/go", .throttle_ms = HOURS(1)};
+    struct trial trial = begin(EVENT, 1, (struct sim_job){0});
+    trial.job.waits = &THROTTLED;
+    scenario_define(trial.sim->nodes[0], &trial.job);
+    for (int i = 0; i < 40; i++)
+        cause_runs(&trial, 1);
+    sim_run(trial.sim, MINUTES(2));
+    assert_int_equal(*metrics_outcome(&trial.sim->nodes[0]->core->self.metrics, LEDGER_SKIPPED,
+                                      reason_make(REASON_EVENT_THROTTLED, HOURS(1)).packed),
+                     39);
+    end(&trial);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_cause_runs_in_order),
+        cmocka_unit_test(every_cause_runs_in_order_on_every_node),
+        cmocka_unit_test(every_cause_runs_in_order_in_shards),
+        cmocka_unit_test(backlog_outlasts_the_cache_of_results),
+        cmocka_unit_test(run_that_starts_at_once_writes_no_row),
+        cmocka_unit_test(retry_keeps_its_place),
+        cmocka_unit_test(later_run_replaces_a_retry_if_the_job_asks_for_that),
+        cmocka_unit_test(cancellation_covers_all_earlier_causes_and_no_later_one),
+        cmocka_unit_test(queue_shows_what_waits_and_why),
+        cmocka_unit_test(dependency_cycle_keeps_the_default_rate),
+        cmocka_unit_test(throttled_events_count_once_in_the_metrics),
+    };
+    if (getenv("F"))
+        cmocka_set_test_filter(getenv("F"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
