@@ -520,7 +520,7 @@ static void tick(struct core *core)
 static bool has_leftover_work(const struct core *core)
 {
     return core->has_jobs_due || core->jobs.deferred_count || owner_has_work(&core->jobs) ||
-           core->round.left_count || core->self.table.pruning;
+           core->round.is_open || core->self.table.pruning;
 }
 
 void core_step(struct core *core, const struct event *event)

@@ -44,10 +44,10 @@ struct core {
     uint64_t clock_check_ms;  // monotonic time of the next routine comparison with the clocks of the peers
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     bool is_idle;             // the last complete round found a metered node with nothing in progress
+    uint64_t key_validity;    // fingerprint of which operator keys are outside their validity period
     struct core_round {
-        size_t left_count; // number of jobs that the current maintenance round has yet to process
-        // Number of due times held in memory by the jobs that this maintenance round has processed so far
-        size_t due_count;
+        bool is_open; // the round has yet to visit some jobs
+        uint64_t began_ms;
         bool is_busy;  // something needs the next round on time
         bool is_stale; // an event has been handled since this round began
     } round;

@@ -396,3 +396,16 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
                 health_receive(schedule->sources, from, &list.items[i]);
     return is_well_formed;
 }
+
+uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job *job)
+{
+    const struct health *health = &schedule->sources->health;
+    if (job->health.wait_s || health->query_count >= HEALTH_QUERY_COUNT_MAX)
+        return 0;
+    if (!health->channel_count)
+        return UINT64_MAX;
+    const uint64_t period_ms = CHECK_INTERVAL_S * UINT64_C(1000);
+    return job->health.is_unreported
+               ? 0
+               : period_ms - 1 - (job->index * UINT64_C(1000) + schedule->self->now_ms) % period_ms;
+}

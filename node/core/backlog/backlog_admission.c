@@ -295,6 +295,7 @@ static void admit(void *context, struct timeout *timer)
         if (!backlog->lanes[i].query)
             admit_lane(schedule, job, &backlog->lanes[i]);
     backlog_flush(&schedule->backlogs, job);
+    jobs_wake(schedule->jobs, job);
     if (was_rewinding)
         schedule_job(schedule, job);
 }

@@ -13,6 +13,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/open_settlement.h"
 #include "node/core/ingest/retired_schedules.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/replication/anti_entropy.h"
@@ -32,13 +33,13 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "proto/record/transient_job.h"
 
 enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
-    DORMANT_ROUND_COUNT = 17,        // a dormant job is visited in one of this many rounds
+    REST_MS = 300 * 1000,  // longest time between two visits of a job; its old runs are evicted then
+    RECENT_MS = 60 * 1000, // time in which a result that finds no path to its downstream job is noticed
     STEP_JOB_COUNT = BOUND(1024, 2), // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000,    // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
@@ -96,20 +97,44 @@ static bool is_job_busy(const struct core *core, const struct job *job)
            (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
 }
 
-// Returns true if this round may pass over the job. A fleet can hold thousands of finished `exec` jobs.
-static bool is_dormant(const struct core *core, const struct job *job)
+// Returns true if a trigger depends on the passing of time, or has a skip record or a warning in progress.
+static bool has_active_trigger(const struct job *job)
 {
-    return job->spec.is_per_node && !job->pending.count && !job->run_count && !job->spec.is_paused &&
-           (core->self.now_ms / INTERVAL_MS + job->index) % DORMANT_ROUND_COUNT &&
-           transient_is_job(job->name);
+    for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
+         state++)
+        if (state->join || state->warning || state->fill_in.next_ms ||
+            state->drops.range.count > state->drops.range.written_count ||
+            (state->blackout && state->blackout->range.count))
+            return true;
+    return job->events.awaits_boot || job->spec.has_alert_trigger;
+}
+
+static bool is_changing_hands(const struct job *job)
+{
+    return job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms ||
+           job->ranking.recheck_ms;
+}
+
+static bool has_open_runs(const struct job *job)
+{
+    return job->pending.count || job->run_count || job->has_open_fanout || job->open ||
+           job->late.has_deferred || job->late.needs_outcomes;
+}
+
+// Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
+static uint64_t rest_ms(const struct core *core, const struct job *job)
+{
+    if (has_active_trigger(job) || is_changing_hands(job) || has_open_runs(job) || job->suspension ||
+        job->path_warning || (job->spec.fanout_kind && core->schedule.remote.unreachable_count) ||
+        evidence_may_improve(job) || job->outcomes.progress_ms > core->self.wall_ms - RECENT_MS)
+        return 0;
+    // Jobs that were woken together spread out again
+    return MIN_OF(health_report_rest_ms(&core->schedule, job),
+                  REST_MS - job->index % 128 * (uint64_t)INTERVAL_MS);
 }
 
 static void maintain_job(struct core *core, struct job *job)
 {
-    core->round.due_count +=
-        job->attempts.count - MIN_OF(job->attempts.count, (size_t)JOBS_SETTLED_KEEP_COUNT);
-    if (is_dormant(core, job))
-        return;
     JOBS_WORK_ON(&core->jobs, job);
     late_claims_tick(&core->ingest, job);
     takeover_tick_job(&core->takeovers, job);
@@ -120,6 +145,7 @@ static void maintain_job(struct core *core, struct job *job)
     fill_in_tick(&core->schedule, job);
     cause_keep_runs(&core->sources, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
+    jobs_count_attempts(&core->jobs, job);
     write_cursors(core, job);
     suspension_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
@@ -131,23 +157,38 @@ static void maintain_job(struct core *core, struct job *job)
     struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
         jobs_update(&core->ingest, row);
+    jobs_rest(&core->jobs, job, rest_ms(core, job));
 }
 
-// Runs periodic maintenance on the next batch of jobs. The jobs are split into batches because handling
-// thousands in one step of the event loop would delay all other events.
+// Visits the jobs that were due when the round began. Thousands take several steps, or they would delay all
+// other events.
 static void maintain_jobs(struct core *core)
 {
     const uint64_t *steps = &core->self.effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
-    size_t left = MIN_OF(core->round.left_count, core->jobs.count);
-    size_t end = left > STEP_JOB_COUNT ? left - STEP_JOB_COUNT : 0;
-    while (left > end && *steps < steps_max)
-        maintain_job(core, core->jobs.items[--left]);
-    core->round.left_count = left;
+    struct heap_entry first;
+    for (size_t count = 0; core->round.is_open && count < STEP_JOB_COUNT && *steps < steps_max; count++) {
+        core->round.is_open =
+            heap_first(&core->jobs.upkeep, &first) && first.due_ms < (int64_t)core->round.began_ms;
+        if (core->round.is_open)
+            maintain_job(core, core->jobs.by_index[first.index]);
+    }
     health_report_send(&core->schedule);
-    if (left)
-        return;
-    core->jobs.excess_attempts = core->round.due_count;
-    core->is_idle = !core->round.is_busy;
+    if (!core->round.is_open)
+        core->is_idle = !core->round.is_busy;
+}
+
+// Wakes every job if a key has expired or become valid, or if the health reports are to be repeated.
+static void wake_on_change(struct core *core)
+{
+    const struct authority_log *log = &core->self.authority;
+    uint64_t validity = 0;
+    for (size_t i = 0; i < log->operator_count; i++)
+        validity = validity * 31 + jobs_is_grant_invalid(&core->ingest, &log->operators[i].id);
+    const bool has_changed = validity != core->key_validity ||
+                             (core->sources.health.is_repeating && core->sources.health.channel_count);
+    core->key_validity = validity;
+    for (size_t i = 0; has_changed && i < core->jobs.count; i++)
+        heap_set(&core->jobs.upkeep, core->jobs.items[i]->index, 0);
 }
 
 static void prune(struct core *core)
@@ -188,9 +229,11 @@ static void start_round(struct core *core)
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
     remote_dispatch_offer(&core->schedule);
-    if (!core->round.left_count) // an unfinished round goes on, or its last jobs would never be reached
+    wake_on_change(core);
+    if (!core->round.is_open) // an unfinished round goes on, or its last jobs would never be reached
         core->round =
-            (struct core_round){.left_count = core->jobs.count,
+            (struct core_round){.is_open = true,
+                                .began_ms = core->self.now_ms,
                                 .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
     if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
@@ -203,7 +246,7 @@ void housekeeping_tick(struct core *core)
 {
     if (core->self.now_ms >= core->housekeeping_ms)
         start_round(core);
-    else if (core->round.left_count && !core->self.effort.is_brief)
+    else if (core->round.is_open && !core->self.effort.is_brief)
         maintain_jobs(core);
     else if (core->self.table.pruning && !core->self.effort.is_brief)
         prune(core);

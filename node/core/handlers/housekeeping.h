@@ -5,7 +5,9 @@
 // for another FRAME_IDLE_BEAT_MS. No round leaves a function out, so a module that knows nothing of this is
 // at most 10 s late. Tick functions must therefore compare times instead of counting calls. State that needs
 // punctual rounds belongs in is_node_busy() or is_job_busy().
-// Source: deferrable timers in Linux (TIMER_DEFERRABLE).
+// Of the jobs, a round visits only those that are due in `jobs.upkeep`. A job with nothing in progress rests
+// for minutes, so whoever gives it something to do must call jobs_wake(). Source: deferrable timers in Linux
+// (TIMER_DEFERRABLE).
 #ifndef NODE_CORE_HANDLERS_HOUSEKEEPING_H
 #define NODE_CORE_HANDLERS_HOUSEKEEPING_H
 

@@ -187,16 +187,16 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
     }
 }
 
-static bool is_postdated(const struct ingest *ingest, const struct job *job)
+static bool is_postdated(const struct ingest *ingest, const struct node_id *signer)
 {
-    return permission_is_postdated(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) &&
+    return permission_is_postdated(&ingest->self->authority, signer, ingest->self->wall_ms) &&
            clock_is_sure(ingest->self);
 }
 
-static bool is_grant_invalid(const struct ingest *ingest, const struct job *job)
+bool jobs_is_grant_invalid(const struct ingest *ingest, const struct node_id *signer)
 {
-    return permission_has_expired(&ingest->self->authority, &job->spec.signer, ingest->self->wall_ms) ||
-           is_postdated(ingest, job);
+    return permission_has_expired(&ingest->self->authority, signer, ingest->self->wall_ms) ||
+           is_postdated(ingest, signer);
 }
 
 // Sets the job's problem to the reason why its signer is not authorized: revoked, out of scope, postdated or
@@ -211,7 +211,8 @@ static void deny_signer(const struct ingest *ingest, struct job *job)
     else if (permission)
         deny(job, reason_make(REASON_NOT_PERMITTED, permission_text(permission)).packed);
     else
-        deny(job, reason_make(is_postdated(ingest, job) ? REASON_SIGNER_POSTDATED : REASON_SIGNER_EXPIRED,
+        deny(job, reason_make(is_postdated(ingest, &job->spec.signer) ? REASON_SIGNER_POSTDATED
+                                                                      : REASON_SIGNER_EXPIRED,
                               signer->name)
                       .packed);
 }
@@ -222,7 +223,7 @@ static void check_runnable(const struct ingest *ingest, struct job *job)
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     const char *feature = features_find_missing(&ingest->self->features, definition);
     job->spec.is_denied = true;
-    job->spec.is_signer_expired = is_grant_invalid(ingest, job);
+    job->spec.is_signer_expired = jobs_is_grant_invalid(ingest, &job->spec.signer);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         deny_signer(ingest, job);
     else if (feature)
@@ -502,6 +503,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     job->spec.is_quarantined =
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
+    jobs_wake(ingest->jobs, job);
     orphans_on_job(ingest->schedule, job);
     job->spec.is_paused = table_job_is_paused(row, ingest->self->wall_ms);
     suspension_update(ingest->schedule, job);
@@ -512,7 +514,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
 
 void jobs_tick(struct ingest *ingest, struct job *job)
 {
-    if (job->row && job->spec.is_signer_expired != is_grant_invalid(ingest, job))
+    if (job->row && job->spec.is_signer_expired != jobs_is_grant_invalid(ingest, &job->spec.signer))
         jobs_update(ingest, job->row);
 }
 

@@ -6,6 +6,8 @@
 #ifndef NODE_CORE_INGEST_JOB_COMPILE_H
 #define NODE_CORE_INGEST_JOB_COMPILE_H
 
+#include "proto/base/ids.h"
+
 struct frame;
 struct ingest;
 struct job;
@@ -16,6 +18,8 @@ struct table_job;
 void jobs_update(struct ingest *ingest, struct table_job *row);
 // Compiles jobs that earlier events had no work budget for, as far as the budget of this event goes.
 void jobs_compile_deferred(struct ingest *ingest);
+// Returns true if the operator's key has expired or is not valid yet.
+bool jobs_is_grant_invalid(const struct ingest *ingest, const struct node_id *signer);
 // Rechecks whether the operator who signed the job is still authorized. Called periodically, because the
 // operator's grant can expire without any new record arriving.
 void jobs_tick(struct ingest *ingest, struct job *job);

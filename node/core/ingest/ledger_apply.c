@@ -191,9 +191,7 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
             return false;
         }
     }
-    // This total is only ever increased here. A recount once per second accounts for removed attempts.
-    if (job->attempts.count >= JOBS_SETTLED_KEEP_COUNT)
-        ingest->jobs->excess_attempts += count;
+    jobs_count_attempts(ingest->jobs, job);
     return true;
 }
 
@@ -515,6 +513,8 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     JOBS_WORK_ON(ingest->jobs, job);
+    if (job)
+        jobs_wake(ingest->jobs, job);
     if (row->kind == EVENT_ROW_CURSOR)
         apply_cursor(ingest, row);
     else if (job && row->kind == EVENT_ROW_CLAIM)

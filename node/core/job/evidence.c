@@ -233,10 +233,15 @@ static bool is_owned(const struct job *job)
     return job->ownership.role == OWNER_STATE_OWNER && !job->spec.is_per_node;
 }
 
+bool evidence_may_improve(const struct job *job)
+{
+    return is_owned(job) && job->evidence.known.horizon_ms != EVIDENCE_COMPLETE;
+}
+
 bool evidence_refresh(const struct jobs *jobs, struct job *job)
 {
     struct evidence_claim *known = &job->evidence.known;
-    if (!is_owned(job) || known->horizon_ms == EVIDENCE_COMPLETE)
+    if (!evidence_may_improve(job))
         return false;
     const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){0}).claim;
     const int64_t horizon_ms = horizon_among(&own, known->lost_ms);

@@ -81,6 +81,8 @@ void evidence_begin_takeover(struct jobs *jobs, struct job *job);
 void evidence_on_reply(const struct jobs *jobs, struct job *job, const struct message_evidence *report);
 // Sets the horizon. Call before the list of queried peers is cleared.
 void evidence_complete_takeover(const struct jobs *jobs, struct job *job);
+// Returns true if this node owns the job and lacks records that another node may have.
+bool evidence_may_improve(const struct job *job);
 // Moves the horizon of an owned job back if peers have delivered their records. Returns true if it moved.
 bool evidence_refresh(const struct jobs *jobs, struct job *job);
 

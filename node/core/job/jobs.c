@@ -75,6 +75,7 @@ void jobs_deinit(struct jobs *jobs)
     free(jobs->items);
     free(jobs->by_index);
     heap_deinit(&jobs->due);
+    heap_deinit(&jobs->upkeep);
     queue_deinit(&jobs->queue);
     *jobs = (struct jobs){0};
 }
@@ -133,12 +134,14 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
         return;
     size_t at;
     bool found = find(jobs, job->name, &at);
-    assert(found && !job->spec.has_dependencies && !job->pending.queued_count);
+    assert(found && !job->spec.has_dependencies && !job->backlog && !job->pending.queued_count);
     assert(jobs->by_index[job->index] == job);
     SORTED_REMOVE(jobs->items, jobs->count, at);
     jobs->by_index[job->index] = NULL;
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
     heap_remove(&jobs->due, job->index);
+    heap_remove(&jobs->upkeep, job->index);
+    jobs->excess_attempts -= job->excess_attempts;
     job_free(job);
 }
 
@@ -406,4 +409,26 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
     }
     snprintf(cursor.job, sizeof cursor.job, "%s", job->name);
     return cursor;
+}
+
+void jobs_wake(struct jobs *jobs, struct job *job)
+{
+    if (!job->awake_count)
+        heap_set(&jobs->upkeep, job->index, (int64_t)jobs->self->now_ms - 1);
+    job->awake_count = JOBS_AWAKE_COUNT;
+}
+
+void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms)
+{
+    if (job->awake_count)
+        job->awake_count--;
+    heap_set(&jobs->upkeep, job->index, (int64_t)(jobs->self->now_ms + (job->awake_count ? 0 : rest_ms)));
+}
+
+void jobs_count_attempts(struct jobs *jobs, struct job *job)
+{
+    jobs->excess_attempts -= job->excess_attempts;
+    job->excess_attempts =
+        (uint32_t)(job->attempts.count - MIN_OF(job->attempts.count, (size_t)JOBS_SETTLED_KEEP_COUNT));
+    jobs->excess_attempts += job->excess_attempts;
 }

@@ -133,7 +133,8 @@ struct job_early_takeover {
 
 enum {
     JOBS_SETTLED_KEEP_COUNT =
-        64,                // number of newest occurrences per job that stay in memory regardless of age
+        64, // number of newest occurrences per job that stay in memory regardless of age
+    JOBS_AWAKE_COUNT = 3,
     JOBS_ZONE_MS = 1000,   // upper bound on the time needed to load a time zone
     JOBS_QUEUED_MS = 1000, // shorter waits in the queue are not reported
 };
@@ -304,9 +305,11 @@ struct job {
     struct table_job *row; // borrowed from the job table; NULL while the job is deleted
     // Borrowed. Set only in a temporary job that represents a retired schedule (ingest/retired_schedules.h).
     const struct definition *former;
-    uint32_t index;         // position in jobs.by_index and id in the timer heap
-    uint32_t run_count;     // number of this job incarnation's runs on this node (run/local_runs.h)
-    bool has_open_fanout;   // a run made of several tasks may be in progress (scheduler/fanout.h)
+    uint32_t index;           // position in jobs.by_index and id in the timer heap
+    uint32_t run_count;       // number of this job incarnation's runs on this node (run/local_runs.h)
+    uint32_t excess_attempts; // its part of jobs.excess_attempts
+    uint8_t awake_count;      // rounds of housekeeping that it gets before it may rest
+    bool has_open_fanout;     // a run made of several tasks may be in progress (scheduler/fanout.h)
     bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
     char *path_warning;     // owned; see scheduler/path_warning.h, or NULL
     char *vote_problem;     // owned; why a due run has no majority (scheduler/vote_wait.h), or NULL
@@ -346,6 +349,8 @@ struct jobs {
     size_t index_count, index_capacity;
     size_t free_index; // lowest index that may be free
     struct heap due;   // timer heap: wall time of each job's next schedule_wake()
+    struct heap
+        upkeep; // timer heap: monotonic time of each job's next housekeeping (handlers/housekeeping.h)
     size_t
         excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
@@ -390,6 +395,11 @@ size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
 void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 
+// Has the next rounds of housekeeping look at the job. Call when its state changes; schedule_job() does.
+void jobs_wake(struct jobs *jobs, struct job *job);
+// Ends a round for the job, and plans the next one `rest_ms` later, or at once if the job was woken recently.
+void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms);
+void jobs_count_attempts(struct jobs *jobs, struct job *job); // updates jobs->excess_attempts
 // Blames the job's definition for a crash until the end of the enclosing block. `job` may be NULL or deleted.
 #define JOBS_WORK_ON(jobs, job)                                                                              \
     CLEANUP(quarantine_leave)                                                                                \

@@ -301,6 +301,7 @@ void owners_deinit(struct owners *owners)
 
 void owner_recheck_later(struct jobs *jobs, struct job *job)
 {
+    jobs_wake(jobs, job);
     if (!job->ranking.recheck_ms)
         job->ranking.recheck_ms =
             jobs->self->now_ms + OWNER_RECHECK_MS + random_below(&jobs->self->random, 1000);

@@ -134,6 +134,7 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
         (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
         !worker_may_be_asked(takeovers->jobs, id, MESSAGE_TAKEOVER, job->name))
         return;
+    jobs_wake(takeovers->jobs, job);
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
         (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
     mark_unsent(takeovers, job);

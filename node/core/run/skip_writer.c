@@ -14,6 +14,8 @@ void skip_write(struct runs *runs, struct job *job, struct ledger_skip skip, str
     assert(skip.status > LEDGER_OPEN && skip.status <= LEDGER_CANCELLED); // peers accept no other
     assert(skip.last_due_ms >= skip.occurrence.due_ms);
     skip.at_ms = runs->self->wall_ms;
+    if (job)
+        jobs_wake(runs->jobs, job);
     if (job && options.is_inferred)
         outcomes_add_skip(runs->jobs, job, &skip);
     else if (job)

@@ -217,6 +217,7 @@ void schedule_job(struct schedule *schedule, struct job *job)
 {
     JOBS_WORK_ON(schedule->jobs, job);
     int64_t wake_ms = INT64_MAX;
+    jobs_wake(schedule->jobs, job);
     if (!schedule_may_start(schedule, job)) {
         jobs_leave_queue_all(schedule->jobs, job);
     } else if (schedule->self->effort.calendar_steps >= SELF_CALENDAR_STEPS_MAX) {

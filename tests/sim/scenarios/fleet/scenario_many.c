@@ -195,7 +195,7 @@ static size_t count_backlog(const struct core *core, size_t out[3])
     for (size_t i = 0; i < core->jobs.due.count; i++)
         out[0] += core->jobs.due.entries[i].due_ms <= core->self.wall_ms;
     out[1] = core->jobs.owners.end - core->jobs.owners.next;
-    out[2] = core->round.left_count;
+    out[2] = core->round.is_open;
     return out[0] + out[1] + out[2];
 }
 

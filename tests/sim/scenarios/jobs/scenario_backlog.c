@@ -135,7 +135,7 @@ static void work_off(enum kind kind, enum disturbance disturbance, struct sim_jo
 
 static void work_off_all(struct sim_job job)
 {
-    for (unsigned i = getenv("I") ? (unsigned)atoi(getenv("I")) : 0; i < KIND_COUNT * DISTURBANCE_COUNT; i++)
+    for (unsigned i = 0; i < KIND_COUNT * DISTURBANCE_COUNT; i++)
         work_off(i % KIND_COUNT, i / KIND_COUNT, job);
 }
 
@@ -299,6 +299,21 @@ static void throttled_events_count_once_in_the_metrics(void **state)
     end(&trial);
 }
 
+static void idle_job_rests(void **state)
+{
+    (void)state;
+    struct trial trial = begin(EVENT, 3, (struct sim_job){0});
+    cause_runs(&trial, 1);
+    sim_run(trial.sim, MINUTES(2));
+    for (size_t i = 0; i < trial.sim->node_count; i++) {
+        const struct core *core = trial.sim->nodes[i]->core;
+        struct heap_entry first;
+        assert_true(heap_first(&core->jobs.upkeep, &first));
+        assert_true((uint64_t)first.due_ms > core->self.now_ms + MINUTES(1));
+    }
+    end(&trial);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -307,6 +322,7 @@ int main(void)
         cmocka_unit_test(every_cause_runs_in_order_in_shards),
         cmocka_unit_test(backlog_outlasts_the_cache_of_results),
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
+        cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(retry_keeps_its_place),
         cmocka_unit_test(later_run_replaces_a_retry_if_the_job_asks_for_that),
         cmocka_unit_test(cancellation_covers_all_earlier_causes_and_no_later_one),
@@ -314,7 +330,5 @@ int main(void)
         cmocka_unit_test(dependency_cycle_keeps_the_default_rate),
         cmocka_unit_test(throttled_events_count_once_in_the_metrics),
     };
-    if (getenv("F"))
-        cmocka_set_test_filter(getenv("F"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
