@@ -254,6 +254,16 @@ bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct j
     return true;
 }
 
+enum { HANDOVER_MS = 5000 }; // time in which the previous owner gives up its rounds
+
+// Returns true if a run that a takeover has found or resumed may still be collecting its votes. The new owner
+// learns only later whether it has started.
+static bool may_be_voting_elsewhere(const struct schedule *schedule, const struct job *job)
+{
+    return job->ownership.epoch.number > 1 &&
+           schedule->self->now_ms <= job->evidence.takeover_ms + HANDOVER_MS;
+}
+
 bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
 {
     if (!job->spec.is_at_most_once)
@@ -269,7 +279,7 @@ bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
         if ((run->state == RUN_STARTING || is_late) && strcmp(run->job, job->name) == 0)
             return true;
     }
-    return vote_deferral_is_trying(schedule, job);
+    return vote_deferral_is_trying(schedule, job) || may_be_voting_elsewhere(schedule, job);
 }
 
 bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *job,
