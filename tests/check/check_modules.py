@@ -23,7 +23,8 @@ def modules(prefix, names):
 # Some features keep their state in a low module and their handlers in a high one, so they are listed twice.
 ORDER = [
     *modules("node", "core/event+core/effect calendar+calendar/text core/queue ledger"),
-    *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions job backlog/backlog groups voting "
+    *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions "
+                          "triggers/sources/upstream_fan_in job backlog/backlog groups voting "
                           "replication query/pending_answer+query/subscriptions "
                           "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler backlog+triggers+alerts "
                           "ownership ingest+clock+join+query api+query/peer_reply_gathering handlers+clone+core+core_setup+core_state"),

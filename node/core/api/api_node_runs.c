@@ -144,7 +144,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &api->self->id)) &&
-            !(may_be_local && local_cause_find_origin(api->jobs, trigger, &node->id)) &&
+            !(may_be_local && local_cause_find_origin(api->jobs, job, trigger, &node->id)) &&
             fleet_state_of(api->fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(api->fleet, node) &&
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&

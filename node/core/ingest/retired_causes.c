@@ -204,7 +204,7 @@ static bool has_lost_tasks(const struct collection *of)
         if (follows_own_task(of, jobs->items[i]) &&
             (of->trigger->outcome == DEFINITION_OUTCOME_NOT_OK || is_still_followed(of, jobs->items[i])))
             return false;
-    return !local_cause_find_origin(jobs, of->trigger, &of->ingest->self->id);
+    return !local_cause_find_origin(jobs, of->former, of->trigger, &of->ingest->self->id);
 }
 
 // A node that was cut off brings its events along for as long as they are valid. Upstream results and member

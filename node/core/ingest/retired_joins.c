@@ -113,7 +113,7 @@ static void add_causes(struct ingest *ingest, struct retired_item *item, const s
     const uint32_t all = (uint32_t)((UINT64_C(1) << of->trigger->job_count) - 1);
     const int64_t since_ms = concerned_since_ms(ingest, item, former);
     const bool may_be_local = item->is_per_node && !of->window &&
-                              local_cause_find_origin(ingest->jobs, of->trigger, &ingest->self->id);
+                              local_cause_find_origin(ingest->jobs, former, of->trigger, &ingest->self->id);
     for (const struct retired_joins_key *key = search->keys; key < search->keys + search->count; key++) {
         if (key->opened_ms < since_ms || (may_be_local && !key->key.root.time_ms && !key->has_own_task))
             continue;

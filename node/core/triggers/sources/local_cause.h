@@ -11,10 +11,10 @@ struct definition_trigger;
 struct job;
 struct jobs;
 
-// If, on `node`, the trigger follows a file change or a boot of the same node, directly or through other jobs
-// on every node, returns the job that has the file or boot trigger. Otherwise returns NULL. Looks up at most
-// 8 definitions.
-const struct job *local_cause_find_origin(const struct jobs *jobs, const struct definition_trigger *trigger,
+// If, on `node`, the trigger of `job` follows a file change or a boot of the same node, directly or through
+// other jobs on every node, returns the job that has the file or boot trigger. Otherwise returns NULL.
+const struct job *local_cause_find_origin(const struct jobs *jobs, const struct job *job,
+                                          const struct definition_trigger *trigger,
                                           const struct node_id *node);
 // Returns true if `origin` has a task for this cause on `node`, among the occurrences in memory.
 bool local_cause_has_task(const struct job *origin, const struct hash *cause, const struct node_id *node);

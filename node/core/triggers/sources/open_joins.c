@@ -144,7 +144,7 @@ static void find_local_origins(const struct trigger_sources *sources, const stru
     for (size_t i = 0; job->spec.is_per_node && !of.window && i < of.trigger->job_count; i++) {
         const struct definition_trigger single = {
             .kind = DEFINITION_AFTER, .jobs = &of.trigger->jobs[i], .job_count = 1};
-        ret_origins[i] = local_cause_find_origin(sources->jobs, &single, &sources->self->id);
+        ret_origins[i] = local_cause_find_origin(sources->jobs, job, &single, &sources->self->id);
     }
 }
 
