@@ -3,7 +3,8 @@
 // KATYDID_CAUSE is one of: schedule, catch-up, backfill, manual, retry, event, after, boot, member, file,
 // stream, alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event
 // deploy" (node/calendar/text/trigger_text.h), or "manual" for a manual run. KATYDID_DUE is the due time, the
-// time of the run request, or the time of the trigger event. Some causes set more:
+// time of the run request, or the time of the trigger event. KATYDID_ROOT_DUE is that time for the first
+// run of the chain. Some causes set more:
 //
 //     boot    KATYDID_BOOT           the kernel's boot id
 //     event   KATYDID_EVENT          namespace/name
@@ -59,6 +60,29 @@ static int64_t due_ms(const struct check *check)
         return check->start->due_ms;
     const struct run_request *request = &check->request->request;
     return request->not_before_ms ? request->not_before_ms : stamp_wall_ms(request->stamp);
+}
+
+// Returns the time of the run that began the chain (struct ledger_root), or 0 if the nodes agree on none.
+static int64_t root_due_ms(const struct check *check)
+{
+    if (check->upstream)
+        return check->upstream_root.time_ms;
+    if (check->event)
+        return stamp_wall_ms(check->event->event.stamp);
+    if (!check_is_manual(check))
+        return check->start->due_ms;
+    const struct run_request *request = &check->request->request;
+    return ledger_root_is_zero(&request->root) ? MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms)
+                                               : request->root.time_ms;
+}
+
+static void add_root_due(struct environment *environment, int64_t at_ms)
+{
+    char text[INSTANT_TEXT_SIZE];
+    if (!at_ms)
+        return;
+    instant_print(at_ms, text);
+    environment_set(environment, "KATYDID_ROOT_DUE", text);
 }
 
 // Appends `text` with backslashes and newlines escaped as \\ and \n, so that each path takes one line.
@@ -203,6 +227,7 @@ void start_cause_describe(const struct check *check, struct environment *environ
     if (check->start->trigger < check->definition.trigger_count)
         trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
+    add_root_due(environment, root_due_ms(check));
     if (task_list_find(&check->definition.batch, check->start->task))
         add_task(environment, &check->definition.batch, check->start->task);
     else if (check->start->task.number)

@@ -97,6 +97,23 @@ class OneNode(fleet_case.FleetCase):
             answer = self.node.run("add", f"use-{name}", "--after", name, "--input", f"V={name}.v", *fleet.USER, "--", "true")
             self.assertEqual("can get no value for V" in answer.stderr, is_warned, answer.stderr)
 
+    def test_every_step_of_a_backfill_gets_its_date(self):
+        dates = pathlib.Path(self.fleet.path("dates"))
+        dates.touch()
+        for name, options, check in (
+                ("a", "--daily 02:00 --zone UTC", "true"),
+                ("b", "--after a --shards 2", "true"),
+                ("c", "--after b --spread all --retries 1 --retry-delay 1s", "test $KATYDID_ATTEMPT = 2"),
+                ("d", "--after a --after c", f"test -e {self.mended}"),
+                ("e", "--after d", "true")):
+            self.node.add(name, *options.split(), "--shell", f"echo {name} $KATYDID_ROOT_DUE >> {dates}; {check}")
+        self.node.run("run", "a", "--from", "2025-06-01T00:00Z", "--until", "2025-06-02T00:00Z")
+        fleet.wait_until(lambda: self.node.ended("d", "failed"), 60, "d to fail")
+        self.mend()
+        self.node.run("retry", "d", "--chain")
+        self.assertEqual([line[:18] for line in dates.read_text().splitlines()],
+                         [f"{name} 2025-06-01T02:00" for name in "abbccdde"])
+
     def test_retry_continues_a_diamond_with_the_old_inputs(self):
         self.node.add("build", "--every", "30d", "--shell", 'echo "id=$KATYDID_RUN" >> "$KATYDID_OUTPUT"')
         self.node.add("test", "--after", "build", "--input", "ID=build.id", "--shell",
