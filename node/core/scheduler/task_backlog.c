@@ -40,6 +40,10 @@ struct task_backlog_chunk {
     struct resources_item demand[RESOURCES_COUNT_MAX]; // without the default of one slot
     size_t demand_count;
     struct hash lane;           // equal for chunks whose tasks wait for the same things in the run queue
+    struct hash group;          // its namespace and concurrency group
+    size_t group_limit;         // that group's fleet-wide limit, or SIZE_MAX
+    size_t turn_count;          // claimed tasks that count against that limit
+    size_t group_turn_count;    // the same for the whole group; set by count_turns()
     struct backlog_task *tasks; // owned
     size_t count, open_count;
     struct backlog_task *next; // the unclaimed task that goes first, or NULL
@@ -74,6 +78,15 @@ static struct hash lane_of(const struct job *job, const struct definition *defin
     return hasher_finish(&hasher);
 }
 
+static struct hash group_of(const struct definition *definition)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-backlog-group");
+    hasher_add_text(&hasher, definition->namespace_name);
+    hasher_add_text(&hasher, definition->group.name);
+    return hasher_finish(&hasher);
+}
+
 static bool is_sibling(const struct task_backlog_chunk *chunk, const struct task_list *list)
 {
     return chunk->submission == list->submission && chunk->submitted_ms == list->submitted_ms;
@@ -101,6 +114,7 @@ static struct task_backlog_chunk *get_chunk(struct schedule *schedule, struct jo
     }
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const struct task_list *list = &definition->batch;
+    const bool has_limit = definition->group.limit && !definition->group.per[0];
     struct task_backlog_chunk *chunk = APPEND(backlog->chunks, backlog->count, backlog->capacity);
     *chunk = (struct task_backlog_chunk){.job_index = job->index,
                                          .definition = job->spec.definition_id,
@@ -111,6 +125,8 @@ static struct task_backlog_chunk *get_chunk(struct schedule *schedule, struct jo
                                          .may_move = !definition->retry_on && !definition->when.count,
                                          .demand_count = definition->demand.count,
                                          .lane = lane_of(job, definition),
+                                         .group = group_of(definition),
+                                         .group_limit = has_limit ? definition->group.limit : SIZE_MAX,
                                          .tasks = base_alloc(list->count, sizeof *chunk->tasks),
                                          .count = list->count};
     for (size_t i = 0; i < chunk->demand_count; i++)
@@ -163,14 +179,19 @@ void task_backlog_update(struct schedule *schedule, struct job *job, const struc
     chunk->epoch = job->ownership.epoch;
     chunk->may_start = may_start;
     chunk->runs_here = jobs_runs_on(schedule->jobs, job, &schedule->self->id);
-    chunk->open_count = 0;
+    chunk->open_count = chunk->turn_count = 0;
     rank_tasks(schedule, chunk, &definition->batch);
     for (const struct attempts_row *row = NULL; (row = attempts_next_task(&job->attempts, run, row));) {
         struct backlog_task *task = find_task(chunk, &row->key);
         if (!task)
             continue;
-        const struct attempt *open =
-            run_task_may_be_open(row) ? run_task_of_attempts(definition, row).next.open : NULL;
+        const bool may_be_open = run_task_may_be_open(row);
+        const struct run_task state =
+            may_be_open ? run_task_of_attempts(definition, row) : (struct run_task){0};
+        const struct attempt *open = state.next.open;
+        // Only in a serial batch does a failed task keep its turn
+        chunk->turn_count += may_be_open && state.status == LEDGER_OPEN &&
+                             (chunk->group_limit == 1 || !attempts_last_ended(row));
         task->is_unclaimed = false;
         task->executor = open ? open->executor : (struct node_id){{0}};
         chunk->open_count += open != NULL;
@@ -271,12 +292,32 @@ static int by_load(const void *left, const void *right)
     return by_id(a, &b->node.rank.id);
 }
 
+// Counts the claimed tasks of each chunk's group. A task that may wait indefinitely, for a condition or the
+// end of a pause, holds up only its own submission.
+static void count_turns(struct task_backlog *backlog)
+{
+    for (size_t i = 0; i < backlog->count; i++)
+        backlog->chunks[i].group_turn_count = 0;
+    for (size_t i = 0; i < backlog->count; i++) {
+        const struct task_backlog_chunk *busy = &backlog->chunks[i];
+        if (!busy->turn_count || busy->group_limit == SIZE_MAX)
+            continue;
+        const bool is_moving = busy->may_move && !busy->job->suspension;
+        for (size_t k = 0; k < backlog->count; k++) {
+            struct task_backlog_chunk *chunk = &backlog->chunks[k];
+            if (hash_equal(&chunk->group, &busy->group) &&
+                (is_moving || chunk->submission == busy->submission))
+                chunk->group_turn_count += busy->turn_count;
+        }
+    }
+}
+
 static void list_tasks(struct choice *choice, struct task_backlog_chunk *chunk)
 {
     const struct job *job = chunk->job;
     if (!chunk->may_start || job->suspension || choice->schedule->self->now_ms < chunk->gather_until_ms)
         return;
-    if (chunk->next)
+    if (chunk->next && chunk->group_turn_count < chunk->group_limit)
         *APPEND(choice->tasks, choice->task_count, choice->task_capacity) =
             (struct candidate){chunk, chunk->next, NULL};
     for (size_t i = 0; i < job->pending.count; i++) {
@@ -355,6 +396,7 @@ static void assign(struct schedule *schedule, const struct candidate *candidate,
         add_free_slots(schedule, node, -(int64_t)amount_of(chunk, RESOURCES_SLOTS));
     }
     chunk->open_count += candidate->task->is_unclaimed;
+    chunk->turn_count += candidate->task->is_unclaimed;
     candidate->task->is_unclaimed = false;
     candidate->task->executor = *node;
     choose_next(chunk);
@@ -471,6 +513,7 @@ bool task_backlog_assign(struct schedule *schedule)
     if (!backlog->may_assign)
         return false;
     drop_ended_chunks(schedule);
+    count_turns(backlog);
     for (size_t i = 0; i < backlog->count; i++)
         list_tasks(&choice, &backlog->chunks[i]);
     backlog->may_assign = choice.task_count && assign_first(&choice);

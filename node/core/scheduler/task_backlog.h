@@ -9,6 +9,9 @@
 // The result of a task frees its slots without waiting for the next report. The owner also keeps the first
 // task of each demand in its own run queue. There the task competes with other jobs and may preempt them,
 // and it still moves to a node that has room earlier.
+//
+// No more tasks are claimed than their concurrency group lets run. Otherwise they would wait for permits on
+// several nodes, and start in the order of those requests.
 #ifndef NODE_CORE_SCHEDULER_TASK_BACKLOG_H
 #define NODE_CORE_SCHEDULER_TASK_BACKLOG_H
 

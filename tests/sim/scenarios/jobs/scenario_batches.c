@@ -208,6 +208,25 @@ static void missing_chunk_keeps_the_batch_open(void **state)
     scenario_end(sim);
 }
 
+static void serial_batch_runs_in_order(void **state)
+{
+    (void)state;
+    for (uint32_t retries = 0; retries < 2; retries++) {
+        struct sim *sim = scenario_begin(21, 3, BEGIN);
+        submit(sim,
+               (struct sim_job){.work = {"for=300", retries ? "fails=1" : NULL},
+                                .retry_times = retries,
+                                .retry_delay_ms = 1000,
+                                .group = {.name = "tape", .limit = 1}},
+               CHUNK_COUNT);
+        sim_run(sim, SECONDS(retries ? 150 : 40));
+        for (size_t i = 0; i < sim->check->start_count; i++)
+            assert_int_equal(spread_task_of(&sim->check->starts[i].target).number,
+                             i / (retries + 1) % CHUNK_TASK_COUNT + 1);
+        end_with_all_ok(sim, retries ? TASK_COUNT : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +238,7 @@ int main(void)
         cmocka_unit_test(cancel_holds_after_a_failover),
         cmocka_unit_test(peer_feeds_workers_and_waits_for_their_return),
         cmocka_unit_test(missing_chunk_keeps_the_batch_open),
+        cmocka_unit_test(serial_batch_runs_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
