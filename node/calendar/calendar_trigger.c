@@ -11,6 +11,7 @@
 struct trigger {
     enum trigger_kind kind;
     struct trigger_rules rules;
+    int32_t advance_ms; // see trigger_set_advance()
     const struct zone *zone;
     union {
         struct cron cron;
@@ -61,11 +62,33 @@ bool trigger_is_cron(const struct trigger *trigger)
     return trigger->kind == TRIGGER_CRON;
 }
 
+void trigger_set_advance(struct trigger *trigger, int64_t advance_ms)
+{
+    trigger->advance_ms = (int32_t)advance_ms;
+}
+
+int64_t trigger_advance_ms(const struct trigger *trigger)
+{
+    return trigger->advance_ms;
+}
+
+// Returns the instant that `at_ms` stands for by the rules of the trigger's zone.
+static int64_t in_zone_ms(const struct trigger *trigger, int64_t at_ms)
+{
+    return at_ms < LIMIT_WALL_MS_MAX
+               ? MIN_OF(MAX_OF(MAX_OF(at_ms, -1) + trigger->advance_ms, -1), LIMIT_WALL_MS_MAX)
+               : at_ms;
+}
+
 bool trigger_next(const struct trigger *trigger, int64_t after_ms, int64_t *ret_due_ms)
 {
     switch (trigger->kind) {
     case TRIGGER_CRON:
-        return cron_next(&trigger->cron, trigger->zone, trigger->rules, after_ms, ret_due_ms);
+        if (!cron_next(&trigger->cron, trigger->zone, trigger->rules, in_zone_ms(trigger, after_ms),
+                       ret_due_ms))
+            return false;
+        *ret_due_ms -= trigger->advance_ms;
+        return true;
     case TRIGGER_EVERY:
         return every_next(&trigger->every, after_ms, ret_due_ms);
     case TRIGGER_AT:
@@ -93,7 +116,8 @@ static uint64_t count_between(const struct trigger *trigger, int64_t after_ms, i
 {
     switch (trigger->kind) {
     case TRIGGER_CRON:
-        return cron_count(&trigger->cron, trigger->zone, trigger->rules, after_ms, until_ms);
+        return cron_count(&trigger->cron, trigger->zone, trigger->rules, in_zone_ms(trigger, after_ms),
+                          in_zone_ms(trigger, until_ms));
     case TRIGGER_EVERY:
         return every_count(&trigger->every, after_ms, until_ms);
     case TRIGGER_AT:
@@ -142,6 +166,7 @@ int64_t trigger_local_ms(const struct trigger *trigger, int64_t due_ms)
     int64_t local_s;
     if (trigger->kind != TRIGGER_CRON || trigger->zone == zone_utc())
         return 0;
+    due_ms = in_zone_ms(trigger, due_ms);
     if (cron_is_moved(&trigger->cron, trigger->zone, trigger->rules, due_ms, &local_s))
         return local_s * 1000;
     return due_ms + zone_offset_at(trigger->zone, due_ms / 1000).utc_offset_s * 1000LL;
@@ -162,8 +187,8 @@ int64_t trigger_shift_ms(const struct trigger *trigger, int64_t due_ms, int64_t 
     if (!own_local_ms || own_local_ms == local_ms)
         return 0;
     // jump_s is the first occurrence of the local time, or the DST jump that skips it.
-    return trigger_reduce_shift_ms(trigger,
-                                   zone_local_at(trigger->zone, local_ms / 1000).jump_s * 1000 - due_ms);
+    return trigger_reduce_shift_ms(trigger, zone_local_at(trigger->zone, local_ms / 1000).jump_s * 1000 -
+                                                in_zone_ms(trigger, due_ms));
 }
 
 void trigger_explain(const struct trigger *trigger, const char *zone_name, char *out)

@@ -62,6 +62,10 @@ bool trigger_last(const struct trigger *trigger, int64_t after_ms, int64_t until
 // Returns the local time that a due time of a cron trigger stands for, in ms since 1970-01-01T00:00:00. If
 // DST moved the due time, that is the skipped time. Returns 0 for other triggers and in UTC.
 int64_t trigger_local_ms(const struct trigger *trigger, int64_t due_ms);
+// Makes each local time of a cron trigger due `advance_ms` earlier than its zone says (later if negative), as
+// other rules for the zone would. The amount is at most LIMIT_ZONE_SHIFT_MS_MAX.
+void trigger_set_advance(struct trigger *trigger, int64_t advance_ms);
+int64_t trigger_advance_ms(const struct trigger *trigger);
 // Takes a due time and its local time, as computed with any rules for the zone. Returns how much later that
 // local time comes by this trigger's rules, reduced by trigger_reduce_shift_ms(). Returns 0 if `local_ms` is
 // 0 or the difference exceeds LIMIT_ZONE_SHIFT_MS_MAX.

@@ -276,9 +276,21 @@ void due_set_zone_lag(struct due *due, int64_t lag_ms)
     due->zone_lag_ms = (int32_t)trigger_reduce_shift_ms(due->trigger, lag_ms);
 }
 
+bool due_set_advance(struct due *due, int64_t advance_ms)
+{
+    advance_ms = trigger_reduce_shift_ms(due->trigger, advance_ms);
+    if (advance_ms == trigger_advance_ms(due->trigger))
+        return false;
+    trigger_set_advance(due->trigger, advance_ms);
+    for (size_t i = 0; i < due->blackout_count; i++)
+        if (due->blackouts[i].starts)
+            trigger_set_advance(due->blackouts[i].starts, advance_ms);
+    return true;
+}
+
 int64_t due_lag_ms(const struct due *due)
 {
-    return MAX_OF(MAX_OF(due->zone_lag_ms, -due->shift_ms), 0);
+    return MAX_OF(MAX_OF(due->zone_lag_ms, -due->shift_ms), MAX_OF(trigger_advance_ms(due->trigger), 0));
 }
 
 const struct trigger *due_trigger(const struct due *due)

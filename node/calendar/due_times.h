@@ -61,6 +61,8 @@ void due_set_claimed(struct due *due, int64_t due_ms, int64_t local_ms);
 int64_t due_claimed_shift_ms(const struct due *due);
 // Notes that other rules, which were in use until recently, put each local time `lag_ms` later than ours.
 void due_set_zone_lag(struct due *due, int64_t lag_ms);
+// Applies trigger_set_advance() to the trigger and its blackouts. Returns true if the due times have changed.
+bool due_set_advance(struct due *due, int64_t advance_ms);
 // Returns for how long a due time may still have been in the future by such other rules, or 0.
 int64_t due_lag_ms(const struct due *due);
 

@@ -16,6 +16,7 @@
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -96,9 +97,9 @@ static struct firing firing_of(const struct api *api, const struct history_item 
                                MIN_OF(event ? event->expires_ms : separate.deadline_ms, closed_ms),
                                !trigger->throttle_ms && !trigger->quiet_ms};
     // A job that waits for a failure starts only on the nodes where that happened.
-    return (struct firing){at_ms, MIN_OF(separate.deadline_ms, closed_ms),
-                           trigger->kind == DEFINITION_AFTER &&
-                               trigger->outcome != DEFINITION_OUTCOME_NOT_OK};
+    return (struct firing){
+        at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(api->jobs), closed_ms),
+        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK};
 }
 
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run)

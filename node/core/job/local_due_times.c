@@ -35,7 +35,9 @@ int64_t local_due_time_ms(const struct job *job, const struct attempts_key *key)
 int64_t local_due_shift_ms(const struct job *job, const struct attempts_key *key)
 {
     const struct trigger *trigger = find_trigger(job, key);
-    return trigger ? trigger_shift_ms(trigger, key->due_ms, claimed_local_ms(job, key)) : 0;
+    return trigger ? trigger_shift_ms(trigger, key->due_ms, claimed_local_ms(job, key)) +
+                         trigger_advance_ms(trigger)
+                   : 0;
 }
 
 int64_t local_due_claim_shift_ms(const struct job *job, const struct ledger_claim *claim)

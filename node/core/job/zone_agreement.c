@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/node_chain.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 
@@ -84,7 +85,7 @@ static void announce(struct jobs *jobs)
     if (memcmp(zones->announced.rules, rules, sizeof zones->announced.rules) == 0)
         return;
     memcpy(zones->announced.rules, rules, sizeof zones->announced.rules);
-    fleet_renew_later(jobs->fleet);
+    fleet_renew(jobs->fleet);
     fleet_dirty(jobs->fleet);
 }
 
@@ -134,6 +135,18 @@ static bool is_in_use(const struct jobs *jobs, uint32_t tag)
     return false;
 }
 
+// Returns how much earlier `rules` put local times than ours. Returns 0 for our own rules of before the last
+// offset change, which a node on a slow link may still announce.
+static int64_t advance_ms_by(const struct zones_item *item, uint64_t rules, int64_t now_s)
+{
+    if (!rules || !item->zone)
+        return 0;
+    const struct zone_period period = zone_period_at(item->zone, now_s);
+    return rules == summarize(item, period.start_s - 1)
+               ? 0
+               : (member_zone_offset_s(rules) - period.utc_offset_s) * 1000LL;
+}
+
 // Compares the nodes' rules for one zone. Returns true if they differ, even if no job uses the zone.
 static bool compare(struct jobs *jobs, struct zones_item *item)
 {
@@ -142,6 +155,8 @@ static bool compare(struct jobs *jobs, struct zones_item *item)
     struct zones_agreement *agreement = &item->agreement;
     struct poll poll = {0};
     add_vote(&poll, item->tag, &self->id, &self->zones.announced, self->zones.version);
+    if (poll.count && fleet_is_worker(jobs->fleet, &self->id))
+        poll.votes[0].count = 0; // as in the polls of the peers
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         // A node with a wrong clock summarizes another period.
@@ -165,6 +180,7 @@ static bool compare(struct jobs *jobs, struct zones_item *item)
         fleet_dirty(jobs->fleet);
     }
     agreement->counting_rules = best.rules;
+    agreement->advance_ms = advance_ms_by(item, best.rules, self->wall_ms / 1000);
     agreement->counting = best.node;
     agreement->is_lacking = matters && poll.is_lacking;
     free(poll.votes);
@@ -177,13 +193,46 @@ static struct zones_item *find_item(const struct jobs *jobs, const struct job *j
     return job->spec.zone_tag ? FIND_BY(zones->items, zones->count, tag, &job->spec.zone_tag) : NULL;
 }
 
+// Lists the jobs that lead to a per-node join with windows in local time. The runner computes those windows
+// by our rules, and would pair the wrong runs if their due times followed others.
+static void list_windowed(const struct jobs *jobs, struct node_chain *chain)
+{
+    JOBS_FOR_EACH (i, jobs) {
+        const struct job *job = jobs->items[i];
+        const struct definition *definition =
+            job->spec.is_per_node && job->spec.has_dependencies ? jobs_definition(jobs, job) : NULL;
+        for (size_t k = 0; definition && k < definition->trigger_count; k++)
+            if (definition->triggers[k].expression)
+                node_chain_add(chain, jobs, job, &definition->triggers[k], &jobs->self->id);
+    }
+}
+
+// Returns how much earlier than by our rules the job is due. The runner applies a count of due times and a
+// total time limit by our rules, so such jobs keep them.
+static int64_t advance_ms_of(const struct jobs *jobs, const struct job *job, const struct zones_item *item)
+{
+    if (!item->agreement.advance_ms || !job->row || !job->spec.is_per_node)
+        return 0;
+    CLEANUP(node_chain_deinit) struct node_chain windowed = {0};
+    list_windowed(jobs, &windowed);
+    const struct definition *definition = jobs_definition(jobs, job);
+    return definition->due_count || definition->total_limit_ms || node_chain_has(&windowed, job)
+               ? 0
+               : item->agreement.advance_ms;
+}
+
 void zone_agreement_apply(struct jobs *jobs, struct job *job)
 {
     const struct zones_item *item = find_item(jobs, job);
     for (size_t i = 0; item && i < job->trigger_count; i++) {
+        struct due *due = job->triggers[i].compiled;
+        jobs->self->zones.has_new_join |= item->agreement.advance_ms && job->triggers[i].join;
+        if (!due)
+            continue;
+        if (due_set_advance(due, advance_ms_of(jobs, job, item)) && job->ownership.role == OWNER_STATE_OWNER)
+            heap_set(&jobs->due, job->index, jobs->self->wall_ms); // the scheduler computes the real time
         local_due_note(&job->triggers[i], 0, 0);
-        if (job->triggers[i].compiled)
-            due_set_zone_lag(job->triggers[i].compiled, item->agreement.lag_ms);
+        due_set_zone_lag(due, item->agreement.lag_ms);
     }
 }
 
@@ -199,20 +248,24 @@ static void update(struct jobs *jobs, bool has_new_lag)
         item->agreement.own_rules = item->zone && item->tag ? summarize(item, now_s) : 0;
     announce(jobs);
     for (struct zones_item *item = zones->items; item < zones->items + zones->count; item++) {
-        const int64_t old_lag_ms = item->agreement.lag_ms;
+        const struct zones_agreement old = item->agreement;
         if (self->now_ms >= item->agreement.lag_until_ms)
             item->agreement.lag_ms = 0;
         if (self->is_ready && is_compared(item) && !is_near_change(item, now_s))
             differs |= compare(jobs, item);
         differing_count += item->agreement.counting_rules || item->agreement.is_lacking;
-        has_new_lag |= item->agreement.lag_ms != old_lag_ms;
+        has_new_lag |= item->agreement.lag_ms != old.lag_ms || item->agreement.advance_ms != old.advance_ms;
     }
-    for (size_t i = 0; has_new_lag && i < jobs->count; i++)
-        zone_agreement_apply(jobs, jobs->items[i]);
+    if (has_new_lag || zones->has_new_join) {
+        JOBS_FOR_EACH (i, jobs)
+            zone_agreement_apply(jobs, jobs->items[i]);
+    }
+    zones->has_new_join = false;
+    zones->is_settled = self->is_ready && fleet_is_settled(jobs->fleet);
     if (!zones->differing_count)
         zones->differing_ms = self->now_ms;
     zones->differing_count = differing_count;
-    zones->compare_ms = self->is_ready ? self->now_ms + (differs ? DIFFERING_COMPARE_MS : COMPARE_MS) : 0;
+    zones->compare_ms = zones->is_settled ? self->now_ms + (differs ? DIFFERING_COMPARE_MS : COMPARE_MS) : 0;
 }
 
 void zone_agreement_loaded(struct jobs *jobs, struct zones_item *item, const struct zone *old)
@@ -238,6 +291,22 @@ uint64_t zone_agreement_rules(const struct jobs *jobs, const struct job *job)
 {
     const struct zones_item *item = jobs->self->zones.differing_count ? find_item(jobs, job) : NULL;
     return item ? item->agreement.counting_rules : 0;
+}
+
+bool zone_agreement_is_awaited(const struct jobs *jobs, const struct job *job)
+{
+    const struct zones_item *item =
+        job->spec.is_per_node && !jobs->self->zones.is_settled ? find_item(jobs, job) : NULL;
+    return item && is_compared(item);
+}
+
+int64_t zone_agreement_delay_ms(const struct jobs *jobs)
+{
+    const struct zones *zones = &jobs->self->zones;
+    int64_t delay_ms = 0;
+    for (size_t i = 0; i < zones->count; i++)
+        delay_ms = MAX_OF(delay_ms, zones->items[i].agreement.lag_ms + zones->items[i].agreement.advance_ms);
+    return delay_ms;
 }
 
 bool zone_agreement_deviates(const struct job *job, const struct member_zones *zones, uint64_t rules)

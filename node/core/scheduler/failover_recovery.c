@@ -154,7 +154,8 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
         key->trigger == OCCURRENCE_RUN_REQUEST
             ? table_find_run_request(&schedule->self->table, &(struct record_id){key->cause})
             : NULL;
-    return row ? MAX_OF(late_ms, row->body.not_after_ms - plan->first_ms) : late_ms;
+    return row ? MAX_OF(late_ms, row->body.not_after_ms - plan->first_ms)
+               : late_ms + MAX_OF(local_due_shift_ms(job, key), 0);
 }
 
 // Returns true if the trigger's next due time has also passed and is not in a blackout, whether or not it has
@@ -480,6 +481,10 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         return;
     }
     assert(plan.attempt > 0);
+    // The catch-up window is unknown while the zone loads. A per-node job is recovered again once it is
+    // compiled.
+    if (job->spec.is_per_node && job->spec.zone_requested_ms)
+        return;
     bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
     if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
         return;

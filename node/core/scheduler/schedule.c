@@ -10,6 +10,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/run_version.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
@@ -138,6 +139,9 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
     if (fixed_delay_is(state))
         claim_interval(schedule, job, state);
     if (!state->compiled)
+        return;
+    if (zone_agreement_is_awaited(schedule->jobs, job) &&
+        schedule_claim_time_ms(schedule, job, state) > schedule->self->wall_ms)
         return;
     local_due_rewind(state);
     suspension_skip_ended_pauses(schedule, job, state);

@@ -9,6 +9,7 @@
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
@@ -56,6 +57,8 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
     }
     if (!state->compiled || !due_next(state->compiled, state->cursor.decided_ms, &due_ms))
         return INT64_MAX;
+    if (due_ms < schedule->self->wall_ms - SCHEDULE_LATE_MS && zone_agreement_is_awaited(schedule->jobs, job))
+        return schedule->self->wall_ms + ZONE_AGREEMENT_RETRY_MS;
     int64_t end_ms = due_blackout_end_ms(state->compiled, due_ms);
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }

@@ -18,6 +18,7 @@ struct zones_agreement {
     struct node_id counting; // a node that has those rules
     struct node_id other;    // a node whose rules differ from ours, or zero if there is none
     bool is_lacking;         // a job uses the zone, and some nodes have it while others do not
+    int64_t advance_ms;      // the rules that count put local times this much earlier than ours
     int64_t lag_ms;          // other rules put local times this much later than ours, or 0
     uint64_t lag_until_ms;   // monotonic time at which lag_ms is forgotten
 };
@@ -38,8 +39,10 @@ struct zones {
     uint64_t change_count;     // number of times that the rules that count have changed for any zone
     uint64_t compare_ms;       // monotonic time of the next comparison, unless the members change first
     uint64_t compared_members; // the members' change count at the last comparison
-    size_t differing_count;    // zones in use on which the nodes disagree, or which some lack
-    uint64_t differing_ms;     // monotonic time since which differing_count has been nonzero
+    bool is_settled;           // at the last comparison, every known peer had replied or timed out
+    bool has_new_join;      // a join was compiled, which may change the rules that its upstream jobs follow
+    size_t differing_count; // zones in use on which the nodes disagree, or which some lack
+    uint64_t differing_ms;  // monotonic time since which differing_count has been nonzero
 };
 
 void zones_deinit(struct zones *zones);

@@ -14,9 +14,14 @@ static void claim_range(struct schedule *schedule, struct job *job, const struct
                         const struct trigger *trigger, int64_t until_ms)
 {
     struct jobs_pending pending = *first;
-    while (trigger_next(trigger, pending.key.due_ms, &pending.key.due_ms) && pending.key.due_ms <= until_ms)
+    // The rules of other nodes are known for the present only, so a backfill goes by our own
+    const int64_t advance_ms = trigger_advance_ms(trigger);
+    for (int64_t at_ms = first->key.due_ms - advance_ms;
+         trigger_next(trigger, at_ms, &at_ms) && at_ms + advance_ms <= until_ms;) {
+        pending.key.due_ms = at_ms + advance_ms;
         if (!attempts_find(&job->attempts, &pending.key))
             schedule_attempt(schedule, job, &pending);
+    }
 }
 
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,

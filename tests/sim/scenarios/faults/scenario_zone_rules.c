@@ -250,6 +250,87 @@ static void only_a_zone_in_use_is_reported(void **state)
     scenario_end(sim);
 }
 
+static void shards_of_a_new_job_avoid_later_rules(void **state)
+{
+    (void)state;
+    struct sim_job job = BILL;
+    job.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 2};
+    struct sim *sim = scenario_begin(16, 2, "2026-12-01 14:59:00");
+    scenario_until(sim, "2026-12-01 14:59:50");
+    for (size_t i = 0; i < 2; i++) {
+        install(sim->nodes[i], i ? OLD : NEW);
+        restart(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(3));
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-12-01 15:00:01");
+    assert_string_equal(start_times(sim), "15:00 15:00");
+    scenario_end(sim);
+}
+
+static void define_after(struct sim *sim, const char *name, const char *upstream,
+                         enum definition_spread spread)
+{
+    const struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = &upstream, .job_count = 1};
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = name, .waits = &after, .spread = spread});
+}
+
+static void per_node_chain_has_one_run_per_step(void **state)
+{
+    (void)state;
+    struct sim_job job = BILL;
+    job.spread = DEFINITION_SPREAD_ALL;
+    job.wait_limit_ms = MINUTES(5);
+    for (int is_later = 0; is_later < 2; is_later++) {
+        struct sim *sim = begin(17, is_later ? "onn" : "noo", &job);
+        define_after(sim, "pack", "main/bill", DEFINITION_SPREAD_ALL);
+        define_after(sim, "merge", "main/pack", BILL.spread);
+        until(sim, "15:30");
+        restart(sim->nodes[0]);
+        until(sim, "15:59");
+        assert_int_equal(scenario_starts(sim, "merge"), 0);
+        until(sim, "16:02");
+        assert_int_equal(scenario_starts(sim, "pack"), 3);
+        assert_int_equal(scenario_starts(sim, "merge"), 1);
+        end(sim, sim->nodes[1], is_later ? "15:00 15:00 16:00" : "16:00 16:00 16:00");
+    }
+}
+
+static void per_node_job_runs_once_when_its_rules_change(void **state)
+{
+    (void)state;
+    struct sim_job job = BILL;
+    job.spread = DEFINITION_SPREAD_ALL;
+    struct sim *sim = begin(18, "no", &job);
+    until(sim, "15:30");
+    sim_node_power_cut(sim->nodes[0]);
+    end(sim, sim->nodes[1], "15:00 16:00");
+    sim = begin(19, "oo", &job);
+    until(sim, "15:30");
+    install(sim->nodes[0], NEW);
+    end(sim, sim->nodes[1], "15:30 16:00");
+}
+
+static void per_node_join_by_window_pairs_one_day(void **state)
+{
+    (void)state;
+    static const char *const BOTH[] = {"main/bill", "main/late"};
+    static const struct definition_trigger BY_DAY = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .expression = "0 8 * * *"};
+    struct sim_job job = BILL;
+    job.spread = DEFINITION_SPREAD_ALL;
+    struct sim *sim = begin(20, "no", &job);
+    job.name = "late";
+    job.cron = "0 9 * * *";
+    scenario_define(sim->nodes[0], &job);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "join", .waits = &BY_DAY, .zone = BILL.zone, .spread = job.spread});
+    until(sim, "17:01");
+    assert_int_equal(scenario_starts(sim, "join"), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +343,10 @@ int main(void)
         cmocka_unit_test(tasks_and_retries_run_on_the_other_release),
         cmocka_unit_test(claim_of_dead_owner_is_recovered_once),
         cmocka_unit_test(only_a_zone_in_use_is_reported),
+        cmocka_unit_test(shards_of_a_new_job_avoid_later_rules),
+        cmocka_unit_test(per_node_chain_has_one_run_per_step),
+        cmocka_unit_test(per_node_job_runs_once_when_its_rules_change),
+        cmocka_unit_test(per_node_join_by_window_pairs_one_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
