@@ -80,7 +80,10 @@ static enum sim_exemption excuse(const struct sim_node *node, const struct sim_n
         return EXEMPT_MALICIOUS;
     if (sqlite3_column_int64(item, 5) < node->sim->start_wall_ms - ANCIENT_MS)
         return EXEMPT_REPLICATED_ANCIENT;
-    return sim_exempt_if(SIM_IS_TINY && is_beyond_comparison(node, job, item), EXEMPT_TINY_HISTORY);
+    // Either side of a comparison ends it at its own limit
+    return sim_exempt_if(
+        SIM_IS_TINY && (is_beyond_comparison(node, job, item) || is_beyond_comparison(replica, job, item)),
+        EXEMPT_TINY_HISTORY);
 }
 
 static void check_replica(struct sim *sim, const struct sim_node *node, const char *job,
