@@ -166,7 +166,27 @@ static void forget_oldest(struct vote_store *store, struct vote_store_job *job)
     }
 }
 
+// Returns the job with the most votes before its newest date, or `fallback` if no job has any. The newest run
+// may have shards and retries to come, which a mark at its date would refuse.
+static struct vote_store_job *find_most_past_votes(struct vote_store *store, struct vote_store_job *fallback)
+{
+    struct vote_store_job *found = fallback;
+    size_t most = 0;
+    for (struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++) {
+        size_t past = job->count;
+        while (past > most &&
+               job->items[past - 1].row.value.date_ms == job->items[job->count - 1].row.value.date_ms)
+            past--;
+        if (past > most) {
+            most = past;
+            found = job;
+        }
+    }
+    return found;
+}
+
 static void forget(struct vote_store *store)
+
 {
     const int64_t before_ms = clock_aging_ms(store->self) - VOTE_STORE_KEEP_MS;
     struct vote_store_job *largest = store->jobs;
@@ -179,8 +199,10 @@ static void forget(struct vote_store *store)
         if (job->count > largest->count)
             largest = job;
     }
-    if (largest->count > VOTE_STORE_JOB_COUNT_MAX || store->count > VOTE_STORE_COUNT_MAX)
+    if (largest->count > VOTE_STORE_JOB_COUNT_MAX)
         forget_oldest(store, largest);
+    else if (store->count > VOTE_STORE_COUNT_MAX)
+        forget_oldest(store, find_most_past_votes(store, largest));
 }
 
 void vote_store_put(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row)
