@@ -236,8 +236,9 @@ static const struct command COMMANDS[] = {
             .details = "Runs the job as it is defined now, with the old run's due time, event data, files, "
                        "arguments and "
                        "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
-    COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1, "stop a run, or all runs of a job",
-            .example = "cancel 41aa", COMMAND_OPTIONS(CANCEL)),
+    COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1,
+            "stop a run, or all running and waiting runs of a job", .example = "cancel 41aa",
+            COMMAND_OPTIONS(CANCEL)),
 };
 
 const struct command_group command_jobs = {"Jobs", COMMANDS, COUNT_OF(COMMANDS)};

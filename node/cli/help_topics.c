@@ -158,8 +158,8 @@ const struct help_topic help_topics[] = {
      "`katydid retry RUN` repeats a failed step, after which the chain goes on.\n\n"
      "A job passes values by writing KEY=value lines to $KATYDID_OUTPUT; the downstream job names them with "
      "--input VAR=JOB.KEY.\n\n"
-     "Each upstream job starts a downstream job at most --rate times an hour: by default 60, or what the "
-     "upstream schedule needs. Further runs wait. Results older than "
+     "With --rate, each upstream job starts a downstream job at most that many times an hour. "
+     "Further runs wait. Results older than "
      "1h (the catch-up window) start nothing. In a job file, `after: [a, b]` waits "
      "for both, and `after: {jobs: [a, b], wait: any}` runs after each. In a list that contains maps, each "
      "item is a trigger of its own.\n",

@@ -406,14 +406,14 @@ const struct job_key job_keys[] = {
 
     {"busy", NULL, PLAIN(busy),
      OPTION("busy", "queue|replace|allow|skip", "what to do with a new run while the previous one is still "
-            "running", .default_text = "skip scheduled runs, queue events",
+            "running", .default_text = "skip scheduled runs, queue all others",
             .heading = "Concurrency and queueing")},
     {"max_parallel", NULL, PLAIN(max_parallel),
      OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
             .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
     {"rate", NULL, PLAIN(rate),
      OPTION("rate", "N", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
-            "further runs wait", .default_text = "60; 3600 for a stream; or what --throttle or the upstream schedule needs")},
+            "further runs wait", .default_text = "60, or what --throttle allows; 3600 for a stream; no limit for upstream jobs")},
     {"group", "name", JOB(NAME, group.name, 0),
      OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT},

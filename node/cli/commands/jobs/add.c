@@ -124,9 +124,6 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("runs  a copy of the script (%zu bytes); `katydid set %s --script FILE` updates it",
                    strlen(definition->script), name);
     print_joins(definition);
-    if (definition->rate && !command_line_has(line, "rate"))
-        print_line("rate  at most %u runs an hour, to keep up with its upstream jobs (--rate)",
-                   definition->rate);
     if (is_once(definition) && definition->triggers[0].instants_ms[0] == stamp_wall_ms(definition->since) + 1)
         print_line("once  now");
     print_next(preview, is_once(definition) ? "once" : "next");
