@@ -155,6 +155,7 @@
     ROW(WAITS_FOR_TURN, OTHER, "the job's earlier runs") \
     ROW(WAITS_FOR_RATE, OTHER, "the job's rate limit") \
     ROW(WAITS_FOR_TIME, OTHER, "the end of its delay") \
+    ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \

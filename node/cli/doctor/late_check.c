@@ -169,7 +169,9 @@ static void add_waiting(struct doctor_context *doctor, const struct job_facts *f
     const struct report_finding finding = {
         .kind = "late", .job = facts->job, .needs_action = facts->health == HEALTH_OVERDUE};
     report_add(&doctor->report, &finding, "%s is late on %s%s: %s", facts->name, entry->node,
-               entry->group[0] || entry->awaits_votes ? "" : ", which is at capacity",
+               entry->group[0] || entry->awaits_votes || reason_code(entry->waits_for)
+                   ? ""
+                   : ", which is at capacity",
                queue_row_sentence(entry, doctor->now_ms).text);
     report_command(&doctor->report, "katydid %s", entry->awaits_votes ? "voters" : "queue");
 }

@@ -111,7 +111,7 @@ static struct reason explain_wait(const struct jobs_pending *pending)
         return reason_make(REASON_OVERDUE_GROUP, permits_group_name(permits_of(pending->entry)));
     if (pending->entry)
         return reason_make(REASON_OVERDUE_QUEUED);
-    return reason_make(pending->is_held                 ? REASON_OVERDUE_CONDITIONS
+    return reason_make(pending->progress.hold           ? REASON_OVERDUE_CONDITIONS
                        : pending->cause == FRAME_QUEUED ? REASON_OVERDUE_PREVIOUS_RUN
                                                         : REASON_OVERDUE_UNFINISHED);
 }
@@ -121,8 +121,8 @@ static struct reason explain_wait(const struct jobs_pending *pending)
 static int64_t waiting_since_ms(const struct search *search, const struct jobs_pending *pending)
 {
     const struct attempts_row *due = attempts_find(&search->job->attempts, &pending->key);
-    if (pending->is_held)
-        return pending->ready_ms;
+    if (pending->progress.hold)
+        return pending->progress.ready_ms;
     if (pending->cause != FRAME_QUEUED || pending->attempt > 1 || !due || !due->earliest_claim_ms ||
         jobs_is_task(search->job, &due->key.target))
         return pending->start_ms;

@@ -37,7 +37,7 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
         const struct run *live = runs_find(api->runs, &run->run);
         if (!live || run->status != LEDGER_OPEN)
             continue;
-        run->is_live = live->state == RUN_RUNNING;
+        run->is_live = live->progress.state == ATTEMPT_RUNNING;
         run->started_ms = live->started_ms;
         run->output_bytes = live->log.offset;
     }

@@ -36,7 +36,7 @@ static void count_jobs(const struct api *api, struct control_status *status)
             status->queued += job->pending.items[k].cause == FRAME_QUEUED || job->pending.items[k].entry;
     }
     for (size_t i = 0; i < api->runs->count; i++)
-        status->running += api->runs->items[i]->state == RUN_RUNNING;
+        status->running += api->runs->items[i]->progress.state == ATTEMPT_RUNNING;
 }
 
 void api_status(struct api *api, uint64_t client, const struct control_request *request)

@@ -37,7 +37,7 @@ void stall_detection_on_frame(struct core *core, const struct frame *frame)
     // Only the answer to a start is progress. The runner repeats its other reports, and a denial by rule 0
     // means that it read the request too late.
     const struct run *run = runs_find(&core->runs, &frame->run);
-    if (frame->kind == FRAME_DENIED ? frame->rule != 0 : run && run->state == RUN_STARTING)
+    if (frame->kind == FRAME_DENIED ? frame->rule != 0 : run && attempt_is_starting(&run->progress))
         core->stall_detection.start_wait_s = 0;
 }
 
@@ -47,7 +47,8 @@ static bool check_runner(struct core *core)
     bool is_pending = false;
     for (size_t i = 0; i < core->runs.count && !is_pending; i++) {
         const struct run *run = core->runs.items[i];
-        is_pending = run->state == RUN_STARTING && !run->is_frozen && !(run->round && run->is_refused) &&
+        is_pending = attempt_is_starting(&run->progress) && !run->is_frozen &&
+                     !(run->round && run->progress.state == ATTEMPT_REFUSED) &&
                      run->key.due_ms <= core->self.wall_ms;
     }
     state->start_wait_s += is_pending;

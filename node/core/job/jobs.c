@@ -310,6 +310,7 @@ uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *p
 
 void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry)
 {
+    attempt_move(&pending->progress, ATTEMPT_QUEUED);
     pending->entry = entry;
     entry->owner = job;
     job->pending.queued_count++;
@@ -322,6 +323,7 @@ void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *p
     assert(job->pending.queued_count > 0);
     pending->cause = jobs_pending_cause(jobs, pending);
     queue_remove(&jobs->queue, pending->entry);
+    attempt_move(&pending->progress, ATTEMPT_WAITING);
     pending->entry = NULL;
     job->pending.queued_count--;
 }
@@ -338,8 +340,8 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
         struct attempts_row *due = attempts_find(&job->attempts, &pending->key);
-        if (due && pending->is_held)
-            due->queued_ms = pending->ready_ms;
+        if (due && pending->progress.hold)
+            due->queued_ms = pending->progress.ready_ms;
         else if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
             due->queued_ms = pending->start_ms;
     }
@@ -350,7 +352,7 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
 {
-    assert(pending->attempt > 0 && !pending->entry);
+    assert(pending->attempt > 0 && pending->progress.state < ATTEMPT_QUEUED);
     struct jobs_pending added = *pending;
     int64_t shift_ms = local_due_shift_ms(job, &added.key);
     if (shift_ms > 0)

@@ -12,6 +12,7 @@
 #define NODE_CORE_JOB_JOBS_H
 
 #include "crdt/permission_check.h"
+#include "node/core/job/attempt_state.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
@@ -82,20 +83,12 @@ struct jobs_pending {
     struct attempts_key key;
     uint32_t attempt;
     uint8_t cause; // enum frame_cause
-    bool is_held;  // waiting for a start condition (scheduler/condition_wait.h)
     // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
     bool is_placed;
-    bool awaits_votes; // is_held because no majority has voted for it yet (scheduler/vote_wait.h)
-    bool lacks_voters; // too few voters answered, so later runs need not try
-    bool is_deferred;  // waits for the owner's next START (scheduler/vote_deferral.h)
-    uint64_t taken_ms; // monotonic time since which the votes are known to be another node's, or 0
-    // If waiting for a start condition: earliest wall time at which the attempt could have started
-    int64_t ready_ms;
-    int64_t start_ms; // wall time to start at: the due time, or later for a retry
-    int64_t
-        caused_ms; // wall time of its cause, by which the job's runs are ordered; 0 for a calendar's due time
+    struct attempt_progress progress;
+    int64_t start_ms;          // wall time to start at: the due time, or later for a retry
     uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0
-    struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
+    struct queue_entry *entry; // entry in jobs.queue while the state is ATTEMPT_QUEUED, otherwise NULL
 };
 
 struct job_suspension {        // state of a suspended job (scheduler/suspension_skips.h)

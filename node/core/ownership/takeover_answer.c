@@ -153,7 +153,8 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
         struct run *run = takeovers->runs->items[i];
         // A start that a stalled runner has not answered must not keep the job busy. The new owner counts it
         // as lost.
-        bool is_stuck = run->state == RUN_STARTING && takeovers->fleet->stall.state == MEMBER_STALL_RUNNER;
+        bool is_stuck =
+            attempt_is_starting(&run->progress) && takeovers->fleet->stall.state == MEMBER_STALL_RUNNER;
         if (is_stuck || strcmp(run->job, entry->job) != 0)
             continue;
         if (vote_wait_can_yield(run)) {

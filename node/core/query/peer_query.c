@@ -157,7 +157,8 @@ static void add_live_runs(const struct ingest *ingest, const char *job, struct a
     *live = base_resize(*live, known + ingest->runs->count + 1, sizeof **live);
     for (size_t i = 0; i < ingest->runs->count && *count < LIMIT_RUNNING_COUNT_MAX; i++) {
         const struct run *run = ingest->runs->items[i];
-        bool has_started = run->state == RUN_RUNNING || (run->state == RUN_ENDED && run->started_ms);
+        bool has_started = run->progress.state == ATTEMPT_RUNNING ||
+                           (run->progress.state == ATTEMPT_ENDED && run->started_ms);
         if (has_started && (!job[0] || strcmp(job, run->job) == 0) && !FIND_BY(*live, known, run, &run->id))
             (*live)[(*count)++] = (struct answer_live_run){run->id, run->started_ms, ingest->self->id};
     }

@@ -81,6 +81,20 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
     return run;
 }
 
+struct jobs_pending runs_hold(const struct runs *runs, const struct job *job, const struct run *run,
+                              enum attempt_hold hold, int64_t until_ms)
+{
+    // FRAME_QUEUED makes the runner accept a start long after the due time.
+    struct jobs_pending pending = {.key = run->key,
+                                   .attempt = run->attempt,
+                                   .cause = FRAME_QUEUED,
+                                   .progress = run->progress,
+                                   .start_ms = until_ms,
+                                   .step_ms = coalesce_step_ms(job, &run->key)};
+    attempt_hold(&pending.progress, hold, runs->self->now_ms);
+    return pending;
+}
+
 void runs_uncount(struct job *job)
 {
     assert(job->run_count > 0);
@@ -198,10 +212,10 @@ uint64_t runs_deadline_ms(const struct runs *runs)
     int64_t limit_ms = INT64_MAX;
     for (size_t i = 0; i < runs->count; i++) {
         const struct run *run = runs->items[i];
-        if (run->limit_ms && !run->is_overdue && run->state == RUN_RUNNING)
+        if (run->limit_ms && !run->is_overdue && run->progress.state == ATTEMPT_RUNNING)
             limit_ms = MIN_OF(limit_ms, run->limit_ms);
-        if (run->state == RUN_STARTING || run->state == RUN_ENDED || log_is_waiting(&run->log) ||
-            (!run->output_ended && log_can_release(runs, &run->log)))
+        if (attempt_is_starting(&run->progress) || run->progress.state == ATTEMPT_ENDED ||
+            log_is_waiting(&run->log) || (!run->output_ended && log_can_release(runs, &run->log)))
             return MAX_OF(runs->tick_ms, runs->self->now_ms);
     }
     if (limit_ms == INT64_MAX)
@@ -215,7 +229,7 @@ size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only
     for (size_t i = 0; i < runs->count; i++) {
         struct run *run = runs->items[i];
         bool is_selected = only ? run_id_equal(&run->id, only) : strcmp(run->job, job) == 0;
-        if (!is_selected || run->state == RUN_ENDED)
+        if (!is_selected || run->progress.state == ATTEMPT_ENDED)
             continue;
         run->is_cancelled = true;
         runs_signal(runs, run, FRAME_TERM);

@@ -1,18 +1,13 @@
 // local_runs.h - the runs executing on this node, from the START frame until their result is durable.
 //
-//            START            STARTED             ENDED           output ended          durable
-//   (none) --------> STARTING --------> RUNNING --------> ENDED ------------------> end -------> gone
-//                        | DENIED          ^
-//                        +--------> ENDED  |
-//                                          RUNNING: the runner reports live runs to a new network process
-//
 // The runner repeats ENDED until it is acknowledged, which happens once the result is on disk. Until then
 // only a small run_end remains of the run, since thousands may be waiting (see coalesce_results.h). This
 // module only holds state: scheduler/schedule.h decides what runs, and scheduler/run_events.h drives the
-// transitions above.
+// transitions (job/attempt_state.h).
 #ifndef NODE_CORE_RUN_LOCAL_RUNS_H
 #define NODE_CORE_RUN_LOCAL_RUNS_H
 
+#include "node/core/job/attempt_state.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/output_log.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -21,14 +16,13 @@
 #include "proto/local/runner_frame.h"
 
 struct job;
+struct jobs_pending;
 
 enum {
     // Output stays in a run's pipes until it is on disk. It is then removed from the pipes once this many
     // bytes have accumulated, or else periodically.
     RUNS_RELEASE_BYTES = 4096,
 };
-
-enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
 
 struct run_name { // identifies a run in messages about waiting in the queue
     char job[NAME_JOB_SIZE];
@@ -42,21 +36,15 @@ struct run {
     struct attempts_key key;
     uint32_t attempt;
     struct frame_start start;
-    enum run_state state;
+    struct attempt_progress progress;
     int64_t started_ms;
     uint64_t sent_ms; // monotonic time at which the runner was asked to start the run
-    // The runner has refused the latest START. Without that answer, a STARTING run may be executing already.
-    bool is_refused;
     bool is_reported; // a node that took the job over was told that the run is in progress here
     bool output_ended;
     bool is_cancelled;
     bool is_service;         // started under a definition with `restart: always` (job/services.h)
     const char *stop_reason; // static; why the service was told to stop, or NULL
     bool is_frozen;          // the runner was told to freeze the run (scheduler/queue_dispatch.h)
-    // The runner refused an earlier request to start this run, because a start condition was false
-    // (scheduler/condition_wait.h).
-    bool was_held;
-    int64_t ready_ms;      // earliest wall time at which the run could have started
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
     struct frame ended;    // the ENDED or DENIED frame
@@ -65,7 +53,6 @@ struct run {
     struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
     struct log log;
     struct vote_round *round;  // owned; NULL unless the runner has asked for votes (scheduler/vote_wait.h)
-    uint64_t taken_ms;         // as in struct jobs_pending
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet
     // The run whose slot this run was given after waiting in the queue. The job name is "" if this run did
     // not wait.
@@ -106,6 +93,10 @@ void runs_deinit(struct runs *runs);
 struct run *runs_find(const struct runs *runs, const struct run_id *id);
 // True if the run is active on this node, or has ended but its result is not on disk yet
 bool runs_has(const struct runs *runs, const struct run_id *id);
+// Returns a refused run as an attempt that waits again, until the Unix time `until_ms`. The caller adds that
+// to the job, and discards the run.
+struct jobs_pending runs_hold(const struct runs *runs, const struct job *job, const struct run *run,
+                              enum attempt_hold hold, int64_t until_ms);
 // Returns the run whose output log is waiting for the disk query with this id.
 struct run *runs_find_query(const struct runs *runs, uint64_t query);
 // Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.

@@ -104,15 +104,16 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     if (attempts_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
         return DEFINITION_BUSY_QUEUE;
-    if (pending->caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
+    if (pending->progress.caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
         return DEFINITION_BUSY_QUEUE;
-    if (!pending->caused_ms && count_before(job, pending) > SCHEDULE_QUEUE_MAX)
+    if (!pending->progress.caused_ms && count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
-    bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
-                 (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
-                 (pending->caused_ms && !schedule_count_active(schedule, job)) || // it follows a retry
-                 runs_backfill_only(schedule, job) || vote_wait_is_behind(schedule, job) ||
-                 is_catching_up(schedule, job, pending);
+    bool waits =
+        pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
+        (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
+        (pending->progress.caused_ms && !schedule_count_active(schedule, job)) || // it follows a retry
+        runs_backfill_only(schedule, job) || vote_wait_is_behind(schedule, job) ||
+        is_catching_up(schedule, job, pending);
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
     return skips && waits ? DEFINITION_BUSY_QUEUE : busy;
 }
@@ -122,7 +123,7 @@ static bool is_overtaken(const struct schedule *schedule, const struct job *job,
                          const struct jobs_pending *pending)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (pending->attempt == 1 || !pending->caused_ms || pending->key.due_ms ||
+    if (pending->attempt == 1 || !pending->progress.caused_ms || pending->key.due_ms ||
         definition->busy != DEFINITION_BUSY_REPLACE || definition_parallel_count(definition) > 1)
         return false;
     const struct attempts_row *own = attempts_find(&job->attempts, &pending->key);
@@ -197,7 +198,8 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
         return true;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
-        ahead_count += other->caused_ms && other->caused_ms <= caused_ms && !other->key.due_ms &&
+        ahead_count += other->progress.caused_ms && other->progress.caused_ms <= caused_ms &&
+                       !other->key.due_ms &&
                        (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
     }
     return ahead_count <= definition_parallel_count(definition);

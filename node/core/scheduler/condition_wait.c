@@ -4,7 +4,6 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time_jitter.h"
-#include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -14,8 +13,8 @@
 // run, time spent waiting for earlier backfill runs does not count.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
-    if (pending->is_held)
-        return pending->ready_ms;
+    if (pending->progress.hold)
+        return pending->progress.ready_ms;
     return attempts_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
 }
 
@@ -33,14 +32,14 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
     // The next due time ends the wait only if it comes after this attempt became ready. For a catch-up run it
     // may have passed before that.
-    return next_ms > run->ready_ms ? next_ms : INT64_MAX;
+    return next_ms > run->progress.ready_ms ? next_ms : INT64_MAX;
 }
 
 static size_t count_held(const struct job *job)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->pending.count; i++)
-        count += job->pending.items[i].is_held;
+        count += job->pending.items[i].progress.hold != ATTEMPT_HOLD_NONE;
     return count;
 }
 
@@ -54,10 +53,10 @@ static void skip(struct schedule *schedule, struct job *job, const struct run *r
 {
     struct reason reason = {0};
     reason_append(&reason, reading);
-    if (run->was_held)
-        reason_append(
-            &reason,
-            reason_make(REASON_WAITED, round_to_seconds(schedule->self->wall_ms - run->ready_ms)).packed);
+    if (run->progress.hold)
+        reason_append(&reason, reason_make(REASON_WAITED,
+                                           round_to_seconds(schedule->self->wall_ms - run->progress.ready_ms))
+                                   .packed);
     reason_append(&reason, note);
     schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
 }
@@ -67,16 +66,9 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
 {
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t pause_ms =
-        MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
-    const struct jobs_pending pending = {.key = run->key,
-                                         .attempt = run->attempt,
-                                         // Mark the attempt as having waited in the queue. Otherwise the
-                                         // runner would reject it for starting too long after its due time.
-                                         .cause = FRAME_QUEUED,
-                                         .is_held = true,
-                                         .ready_ms = run->ready_ms,
-                                         .start_ms = MIN_OF(wall_ms + pause_ms, until_ms),
-                                         .step_ms = coalesce_step_ms(job, &run->key)};
+        MIN_OF(MAX_OF((wall_ms - run->progress.ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
+    const struct jobs_pending pending =
+        runs_hold(schedule->runs, job, run, ATTEMPT_HOLD_CONDITION, MIN_OF(wall_ms + pause_ms, until_ms));
     jobs_add_pending(job, &pending);
 }
 
@@ -84,14 +76,14 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
 {
     assert(job->row && owner_state_may_start(&job->ownership));
     int64_t wall_ms = schedule->self->wall_ms;
-    int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    int64_t limit_ms = run->progress.ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
     if (wall_ms >= until_ms) {
         skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
     } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
         skip(schedule, job, run, reading, REASON_CONST(TOO_MANY_WAITING));
     } else {
-        if (!run->was_held)
+        if (!run->progress.hold)
             event_log_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
                           round_to_seconds(until_ms - wall_ms), reading);
         schedule_recheck(schedule, job, run, until_ms);

@@ -67,12 +67,13 @@ static const char *find_stop_reason(const struct schedule *schedule, const struc
 
 void exit_policy_tick(struct schedule *schedule, struct run *run)
 {
-    if (run->is_service && run->state == RUN_RUNNING && !run->stop_reason && schedule->self->is_ready) {
+    if (run->is_service && run->progress.state == ATTEMPT_RUNNING && !run->stop_reason &&
+        schedule->self->is_ready) {
         run->stop_reason = find_stop_reason(schedule, run);
         if (run->stop_reason)
             runs_signal(schedule->runs, run, FRAME_TERM);
     }
-    if (run->state != RUN_RUNNING || !run->limit_ms || run->is_overdue ||
+    if (run->progress.state != ATTEMPT_RUNNING || !run->limit_ms || run->is_overdue ||
         schedule->self->wall_ms < run->limit_ms)
         return;
     runs_signal(schedule->runs, run, FRAME_TERM);

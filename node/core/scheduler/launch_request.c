@@ -55,7 +55,7 @@ void launch_resend(struct schedule *schedule, struct run *run)
     }
     exit_policy_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
-    run->is_refused = false;
+    attempt_move(&run->progress, ATTEMPT_STARTING);
     // If a node's change of membership triggered this run, send the runner that node's signed records, so
     // that the runner can check the node's labels.
     if (run->start.member.change)
@@ -77,10 +77,8 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
     struct run *run = runs_add(schedule->runs, &id, job);
     run->key = pending->key;
     run->attempt = pending->attempt;
-    run->was_held = pending->is_held;
-    run->taken_ms = pending->taken_ms;
-    run->ready_ms = condition_ready_ms(schedule, pending);
-    run->state = RUN_STARTING;
+    run->progress = pending->progress;
+    run->progress.ready_ms = condition_ready_ms(schedule, pending);
     run->start = (struct frame_start){.trigger = pending->key.trigger,
                                       .targeted = node_id_equal(&pending->key.target, &schedule->self->id),
                                       .task = spread_task_of(&pending->key.target),

@@ -73,7 +73,7 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
 {
     const struct job *job = pending->entry ? pending->entry->owner : NULL;
     bool is_manual = job && pending->key.trigger == OCCURRENCE_RUN_REQUEST && pending->attempt == 1 &&
-                     !pending->is_held &&
+                     !pending->progress.hold &&
                      (!jobs_is_task(job, &pending->key.target) || job->spec.fanout_kind == SPREAD_TASKS);
     const struct table_run_request *row =
         is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
@@ -97,8 +97,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
     int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     if (!limit_ms)
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
-    if (pending->is_held)
-        return MAX_OF(pending->ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
+    if (pending->progress.hold)
+        return MAX_OF(pending->progress.ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (job->spec.fanout_kind == SPREAD_TASKS && request_expiry_ms(schedule, pending) != INT64_MAX)
         return request_expiry_ms(schedule, pending);
     if (!attempts_is_backfill(&pending->key))

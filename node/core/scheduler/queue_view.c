@@ -16,17 +16,23 @@
 // voting it holds a slot, and between rounds it is not in the run queue at all.
 static bool is_voting(const struct schedule *schedule, const struct run *run)
 {
-    const struct job *job = run->state == RUN_STARTING ? jobs_find(schedule->jobs, run->job) : NULL;
+    const struct job *job = attempt_is_starting(&run->progress) ? jobs_find(schedule->jobs, run->job) : NULL;
     return job && job->spec.is_at_most_once && run->entry && run->entry->state == QUEUE_RUNNING;
 }
 
-// Returns true for a claimed run that is due but not in the run queue: it waits for votes, or for its job's
-// earlier runs.
+// Returns true for a claimed run that is due but not in the run queue.
 static bool is_held_back(const struct jobs_pending *pending)
 {
-    return !pending->entry &&
-           (pending->awaits_votes || (pending->cause == FRAME_QUEUED && !pending->is_held));
+    return pending->progress.state != ATTEMPT_QUEUED && pending->cause == FRAME_QUEUED;
 }
+
+static const enum reason_code WAITS_FOR[] = {
+    // REASON_NONE stands for votes
+    [ATTEMPT_HOLD_NONE] = REASON_WAITS_FOR_TURN,
+    [ATTEMPT_HOLD_CONDITION] = REASON_WAITS_FOR_CONDITIONS,
+    [ATTEMPT_HOLD_CAUSE] = REASON_WAITS_FOR_RECORDS,
+    [ATTEMPT_HOLD_RESULT] = REASON_WAITS_FOR_RECORDS,
+};
 
 static size_t count_lanes(const struct job *job)
 {
@@ -104,7 +110,7 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         row->due_ms = run->key.due_ms;
         row->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
         if (is_voting(schedule, run))
-            show_vote_wait(schedule, run->ready_ms, row);
+            show_vote_wait(schedule, run->progress.ready_ms, row);
         return;
     }
     const struct job *job = entry->owner;
@@ -197,9 +203,9 @@ static void emit_held(const struct schedule *schedule, const struct queue_view *
                            .behind = ""}};
     fill_pending(schedule, job, pending, &reply.is.queue_entry);
     show_vote_wait(schedule,
-                   !wait                ? pending->ready_ms
-                   : pending->caused_ms ? pending->caused_ms
-                                        : pending->start_ms,
+                   pending->progress.hold        ? pending->progress.ready_ms
+                   : pending->progress.caused_ms ? pending->progress.caused_ms
+                                                 : pending->start_ms,
                    &reply.is.queue_entry);
     reply.is.queue_entry.awaits_votes = !wait;
     view->emit(view->context, &reply);
@@ -215,7 +221,7 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
         const struct jobs_pending *pending = &job->pending.items[i];
         if (!is_held_back(pending))
             continue;
-        emit_held(schedule, view, job, pending, pending->awaits_votes ? REASON_NONE : REASON_WAITS_FOR_TURN);
+        emit_held(schedule, view, job, pending, WAITS_FOR[pending->progress.hold]);
         count++;
     }
     for (size_t i = 0; i < count_lanes(job); i++) {
@@ -223,7 +229,7 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
         for (size_t k = 0; count < limit && k < lane->count; k++, count++) {
             const struct backlog_row *row = &lane->head[k].row;
             const struct jobs_pending run = {
-                .key = row->key, .attempt = 1, .caused_ms = stamp_wall_ms(row->stamp)};
+                .key = row->key, .attempt = 1, .progress.caused_ms = stamp_wall_ms(row->stamp)};
             emit_held(schedule, view, job, &run, lane->wait);
         }
     }

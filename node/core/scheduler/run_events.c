@@ -46,7 +46,7 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && run->state != RUN_RUNNING && attempts_is_event(&run->key) &&
+        if (job && run->progress.state != ATTEMPT_RUNNING && attempts_is_event(&run->key) &&
             hash_equal(&run->key.cause, cause))
             is_sent |= completions_prove(schedule->sources, job, &run->key);
     }
@@ -88,7 +88,7 @@ void run_events_send_successor(struct schedule *schedule, const struct hash *def
 {
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
-        if (run->state != RUN_RUNNING || !hash_equal(&run->start.definition, definition))
+        if (run->progress.state != ATTEMPT_RUNNING || !hash_equal(&run->start.definition, definition))
             continue;
         const struct job *job = job_of(schedule, run);
         if (job && job->row && !hash_equal(&job->spec.definition_id, definition))
@@ -141,7 +141,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
 {
     const struct frame *ended = &run->ended;
     const struct attempts_key key = run->key;
-    assert(run->state == RUN_ENDED);
+    assert(run->progress.state == ATTEMPT_ENDED);
     exit_policy_apply(run);
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
@@ -196,7 +196,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
 
 static void finish_if_over(struct schedule *schedule, struct run *run)
 {
-    if (run->state == RUN_ENDED && !run->log.query &&
+    if (run->progress.state == ATTEMPT_ENDED && !run->log.query &&
         (run->output_ended || !run->started_ms ||
          schedule->self->now_ms - run->ended_now_ms >= RUNS_OUTPUT_WAIT_MS))
         finish_run(schedule, run);
@@ -266,7 +266,7 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
     run->ended.data = (struct bytes){0};
     buffer_add(&run->values, frame->data.data, frame->data.size);
     run->ended_now_ms = schedule->self->now_ms;
-    run->state = RUN_ENDED;
+    attempt_move(&run->progress, ATTEMPT_ENDED);
 }
 
 // Handles the runner's report that a run's start condition is false or still being evaluated. If it is false,
@@ -284,9 +284,9 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
 
 static void handle_denied(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
-    if (run->state != RUN_STARTING)
+    if (!attempt_is_starting(&run->progress))
         return;
-    run->is_refused = true;
+    attempt_move(&run->progress, ATTEMPT_REFUSED);
     if (run->round && run->round->state == VOTE_ROUND_OPEN) {
         schedule->runs->tick_ms = 0; // answers may have come since the ballot
         return;
@@ -322,18 +322,18 @@ static void record_start(struct schedule *schedule, struct run *run, int64_t sta
     const struct job *job = job_of(schedule, run);
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
-    if (started_ms && run->ready_ms) // a run without ready_ms was started by a previous process
+    if (started_ms && run->progress.ready_ms) // a run without ready_ms was started by a previous process
         metrics_count_start(&schedule->self->metrics,
-                            run->started_ms -
-                                (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
-                                          : run->ready_ms));
+                            run->started_ms - (is_first ? start_time_first_ms(schedule->jobs, job, &run->key,
+                                                                              run->progress.ready_ms)
+                                                        : run->progress.ready_ms));
 }
 
 static void handle_started(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
-    if (run->state != RUN_STARTING)
+    if (!attempt_is_starting(&run->progress))
         return;
-    run->state = RUN_RUNNING;
+    attempt_move(&run->progress, ATTEMPT_RUNNING);
     keep_cause_record(schedule, run);
     record_start(schedule, run, frame->started_ms);
     subscriptions_result(
@@ -353,12 +353,12 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
 
 static void handle_ended(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
-    if (run->state == RUN_ENDED)
+    if (run->progress.state == ATTEMPT_ENDED)
         return;
     if (!run->started_ms)
         record_start(schedule, run, frame->started_ms);
     // If the run was never reported as started, its command never ran and there is no output to wait for.
-    run->output_ended |= run->state == RUN_STARTING;
+    run->output_ended |= attempt_is_starting(&run->progress);
     record_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
@@ -501,7 +501,7 @@ static void check_votes(struct schedule *schedule, struct run *run)
     if (!is_ours && vote_wait_can_yield(run)) {
         struct attempts_row *due = attempts_find(&job->attempts, &run->key);
         if (due && run->start.cause == FRAME_QUEUED)
-            due->queued_ms = run->ready_ms;
+            due->queued_ms = run->progress.ready_ms;
         discard_run(schedule, run, job);
         return;
     }
@@ -537,7 +537,7 @@ static void check_start(struct schedule *schedule, struct run *run)
     int64_t correction_ms =
         job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
-    if (!run->is_refused)
+    if (run->progress.state != ATTEMPT_REFUSED)
         return;
     // An early run yields to a new owner at once, or it would hold up the attempts that are sent here.
     if (run->round && (!is_early || (vote_wait_can_yield(run) && is_disowned(job_of(schedule, run), run)))) {
@@ -569,7 +569,7 @@ void run_events_tick(struct schedule *schedule)
     schedule->runs->tick_ms = schedule->self->now_ms + RUNS_TICK_MS;
     for (size_t i = schedule->runs->count; i-- > 0;) {
         struct run *run = schedule->runs->items[i];
-        if (run->state == RUN_STARTING) {
+        if (attempt_is_starting(&run->progress)) {
             check_start(schedule, run);
             if (i >= schedule->runs->count || schedule->runs->items[i] != run)
                 continue;

@@ -193,7 +193,7 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
 static bool is_overtaken(const struct schedule *schedule, const struct job *job,
                          const struct jobs_pending *pending)
 {
-    const bool is_waiting = pending->entry || pending->is_held || schedule_is_admitted(job, pending);
+    const bool is_waiting = pending->entry || pending->progress.hold || schedule_is_admitted(job, pending);
     return (pending->cause == FRAME_SCHEDULED || pending->cause == FRAME_CATCH_UP) && pending->attempt == 1 &&
            !is_waiting && schedule->self->wall_ms > pending->start_ms + SCHEDULE_LATE_MS &&
            recovery_is_superseded(schedule, job, &pending->key);

@@ -271,6 +271,7 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
     schedule_write_claim(schedule, job, &record);
     if (!hash_is_zero(&added.key.cause) && added.cause != FRAME_SCHEDULED &&
         !jobs_is_task(job, &added.key.target))
-        added.caused_ms = cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &added.key));
+        added.progress.caused_ms =
+            cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &added.key));
     jobs_add_pending(job, &added);
 }

@@ -135,8 +135,8 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 static bool follows_vote(const struct job *job, const struct jobs_pending *pending)
 {
     for (size_t i = 0; job->spec.is_at_most_once && i < job->pending.count; i++)
-        if (job->pending.items[i].lacks_voters)
-            return !pending->awaits_votes;
+        if (job->pending.items[i].progress.hold == ATTEMPT_HOLD_VOTERS)
+            return !attempt_awaits_votes(&pending->progress);
     return false;
 }
 
@@ -148,8 +148,8 @@ static int64_t claimed_ms(const struct job *job, const struct jobs_pending *pend
 
 static bool is_before(const struct job *job, const struct jobs_pending *a, const struct jobs_pending *b)
 {
-    if (a->caused_ms != b->caused_ms)
-        return a->caused_ms < b->caused_ms;
+    if (a->progress.caused_ms != b->progress.caused_ms)
+        return a->progress.caused_ms < b->progress.caused_ms;
     return a->key.due_ms != b->key.due_ms ? a->key.due_ms < b->key.due_ms
                                           : claimed_ms(job, a) < claimed_ms(job, b);
 }
@@ -159,11 +159,13 @@ static bool is_before(const struct job *job, const struct jobs_pending *a, const
 static bool follows_cause(const struct definition *definition, const struct job *job,
                           const struct jobs_pending *pending)
 {
-    if (!pending->caused_ms || pending->awaits_votes || definition->busy == DEFINITION_BUSY_REPLACE)
+    if (!pending->progress.caused_ms || attempt_awaits_votes(&pending->progress) ||
+        definition->busy == DEFINITION_BUSY_REPLACE)
         return false;
     for (size_t i = 0; definition_parallel_count(definition) == 1 && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
-        if (other->caused_ms && !other->key.due_ms == !pending->key.due_ms && is_before(job, other, pending))
+        if (other->progress.caused_ms && !other->key.due_ms == !pending->key.due_ms &&
+            is_before(job, other, pending))
             return true;
     }
     return backlog_is_rewinding(job);
@@ -188,7 +190,7 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
                            const struct jobs_pending *pending)
 {
     if (schedule_is_admitted(job, pending)) {
-        if (job->ownership.is_executor ? pending->is_deferred
+        if (job->ownership.is_executor ? pending->progress.state == ATTEMPT_DEFERRED
                                        : !schedule_may_resume(schedule, job, &pending->key))
             return false;
         CLEANUP(run_version_deinit) struct run_version version = {0};
@@ -197,8 +199,8 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
     }
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
     return count_active(schedule, job, false, limit) < limit &&
-           (pending->awaits_votes || !is_preceded(schedule, job, pending)) && !follows_vote(job, pending) &&
-           !follows_cause(jobs_definition(schedule->jobs, job), job, pending);
+           (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
+           !follows_vote(job, pending) && !follows_cause(jobs_definition(schedule->jobs, job), job, pending);
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at

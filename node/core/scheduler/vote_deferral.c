@@ -53,8 +53,8 @@ void vote_deferral_on_start(struct schedule *schedule, struct job *job,
         return;
     attempt->dispatch_number = message->number;
     struct jobs_pending *pending = find_pending(job, &key);
-    if (pending && pending->is_deferred) {
-        pending->is_deferred = false;
+    if (pending && pending->progress.state == ATTEMPT_DEFERRED) {
+        attempt_move(&pending->progress, ATTEMPT_WAITING);
         schedule_job(schedule, job);
     }
 }
@@ -66,7 +66,7 @@ static bool holds_attempt(const struct job *job, const struct attempts_row *due,
         return open->is_deferred;
     const struct jobs_pending *pending = find_pending(job, &due->key);
     return pending && !pending->entry && !pending->is_placed &&
-           (counts_untried || (pending->awaits_votes && !pending->lacks_voters));
+           (counts_untried || pending->progress.hold == ATTEMPT_HOLD_VOTES);
 }
 
 bool vote_deferral_holds(const struct job *job, const struct attempts_row *due, bool counts_untried)

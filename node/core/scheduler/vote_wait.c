@@ -82,13 +82,13 @@ void vote_wait_on_ballot(struct schedule *schedule, const struct frame *frame)
     struct vote_request request = {0};
     struct wire wire = wire_reading(frame->data);
     ballot_wire(&wire, &request.ballot);
-    if (!job || !job->row || run->state != RUN_STARTING || !wire_is_done(&wire))
+    if (!job || !job->row || !attempt_is_starting(&run->progress) || !wire_is_done(&wire))
         return;
     if (request.ballot.is_retry)
         request.receipt_count = receipts_list(job->attempts.receipts, &request.ballot.value.occurrence,
                                               request.receipts, COUNT_OF(request.receipts));
     const int64_t left_ms =
-        until_ms(schedule, job, &run->key, run->attempt, run->ready_ms) - schedule->self->wall_ms;
+        until_ms(schedule, job, &run->key, run->attempt, run->progress.ready_ms) - schedule->self->wall_ms;
     free(run->round);
     run->round = vote_round_new(schedule->voter, &request, (uint64_t)MAX_OF(left_ms, ROUND_MS_MIN));
 }
@@ -120,32 +120,27 @@ void vote_wait_tick(struct schedule *schedule)
 
 bool vote_wait_can_yield(const struct run *run)
 {
-    return run->state == RUN_STARTING && run->round && run->round->request.is_pre_vote && !run->is_reported;
+    return attempt_is_starting(&run->progress) && run->round && run->round->request.is_pre_vote &&
+           !run->is_reported;
 }
 
 // --- waiting ---
 
 static void try_again(const struct schedule *schedule, struct job *job, const struct run *run,
-                      int64_t limit_ms, uint64_t taken_ms)
+                      int64_t limit_ms, enum attempt_hold hold)
 {
     struct self *self = schedule->self;
-    int64_t pause_ms = MIN_OF(MAX_OF((self->wall_ms - run->ready_ms) / 10, PAUSE_MS_MIN), PAUSE_MS_MAX);
+    int64_t pause_ms =
+        MIN_OF(MAX_OF((self->wall_ms - run->progress.ready_ms) / 10, PAUSE_MS_MIN), PAUSE_MS_MAX);
     pause_ms += (int64_t)random_below(&self->random, (uint64_t)pause_ms);
-    const bool is_deferred = !taken_ms && vote_deferral_begin(schedule, job, run);
+    const bool is_deferred = hold != ATTEMPT_HOLD_RESULT && vote_deferral_begin(schedule, job, run);
     if (is_deferred) // the owner sets the pace
         pause_ms = 0;
-    const struct jobs_pending pending = {
-        .key = run->key,
-        .attempt = run->attempt,
-        .cause = FRAME_QUEUED,
-        .is_held = true,
-        .awaits_votes = !taken_ms,
-        .lacks_voters = !taken_ms && vote_round_lacks_voters(run->round),
-        .is_deferred = is_deferred,
-        .taken_ms = taken_ms,
-        .ready_ms = run->ready_ms,
-        .start_ms = MAX_OF(MIN_OF(self->wall_ms + pause_ms, limit_ms), run->key.due_ms),
-        .step_ms = coalesce_step_ms(job, &run->key)};
+    struct jobs_pending pending = runs_hold(
+        schedule->runs, job, run, hold, MAX_OF(MIN_OF(self->wall_ms + pause_ms, limit_ms), run->key.due_ms));
+    pending.progress.caused_ms = 0; // split votes may never give a majority, so later runs can pass
+    if (is_deferred)
+        attempt_move(&pending.progress, ATTEMPT_DEFERRED);
     jobs_add_pending(job, &pending);
 }
 
@@ -159,16 +154,17 @@ static void handle_taken(struct schedule *schedule, struct job *job, const struc
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     const struct attempt *ended = due ? attempts_last_ended(due) : NULL;
     const bool has_result = ended && ended->number >= run->attempt;
-    const uint64_t taken_ms = run->taken_ms ? run->taken_ms : self->now_ms;
+    const uint64_t taken_ms =
+        run->progress.hold == ATTEMPT_HOLD_RESULT ? run->progress.held_ms : self->now_ms;
     uint64_t wait_ms = VOTE_WAIT_RESULT_MS;
     if (has_result && !job->ownership.is_executor)
         return;
     if (has_result || node_id_equal(holder, &self->id))
         wait_ms = 0;
     else if (fleet_is_offline(schedule->fleet, holder))
-        wait_ms = run->was_held ? VOTE_WAIT_MS_MIN : 0;
+        wait_ms = run->progress.hold ? VOTE_WAIT_MS_MIN : 0;
     if (self->now_ms - taken_ms < wait_ms)
-        try_again(schedule, job, run, INT64_MAX, taken_ms);
+        try_again(schedule, job, run, INT64_MAX, ATTEMPT_HOLD_RESULT);
     else
         schedule_close(schedule, job, &run->key, LEDGER_LOST, reason);
 }
@@ -204,7 +200,7 @@ void vote_wait_on_failure(struct schedule *schedule, struct job *job, const stru
 {
     const struct reason reason = vote_round_explain(run->round, schedule->voter);
     const enum reason_code code = reason_code(reason.packed);
-    const int64_t limit_ms = until_ms(schedule, job, &run->key, run->attempt, run->ready_ms);
+    const int64_t limit_ms = until_ms(schedule, job, &run->key, run->attempt, run->progress.ready_ms);
     if (code == REASON_VOTES_TAKEN && is_covered(schedule, job, run)) {
         const char *holder = fleet_node_name(schedule->fleet, &run->round->taken.node);
         schedule_close(schedule, job, &run->key, LEDGER_SKIPPED,
@@ -214,12 +210,13 @@ void vote_wait_on_failure(struct schedule *schedule, struct job *job, const stru
     } else if (code == REASON_VOTES_TOO_OLD || schedule->self->wall_ms >= limit_ms) {
         schedule_close(schedule, job, &run->key, LEDGER_BLOCKED, reason.packed);
     } else {
-        if (!run->was_held || !job->vote_problem)
+        if (!run->progress.hold || !job->vote_problem)
             event_log_add(schedule->self, job, &run->key, REASON_LOG_VOTE_WAIT,
                           (limit_ms - schedule->self->wall_ms + 999) / 1000 * 1000, reason.packed);
         free(job->vote_problem);
         job->vote_problem = base_copy_text(reason.packed);
-        try_again(schedule, job, run, limit_ms, 0);
+        try_again(schedule, job, run, limit_ms,
+                  vote_round_lacks_voters(run->round) ? ATTEMPT_HOLD_VOTERS : ATTEMPT_HOLD_VOTES);
     }
 }
 
@@ -229,20 +226,21 @@ int64_t vote_wait_since_ms(const struct schedule *schedule, const struct job *jo
     if (!job->vote_problem)
         return 0;
     for (size_t i = 0; i < job->pending.count; i++)
-        if (job->pending.items[i].awaits_votes)
-            since_ms = MIN_OF(since_ms, job->pending.items[i].ready_ms);
+        if (attempt_awaits_votes(&job->pending.items[i].progress))
+            since_ms = MIN_OF(since_ms, job->pending.items[i].progress.ready_ms);
     for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
-        if (run->state == RUN_STARTING && run->was_held && !run->taken_ms && strcmp(run->job, job->name) == 0)
-            since_ms = MIN_OF(since_ms, run->ready_ms);
+        if (attempt_is_starting(&run->progress) && run->progress.hold &&
+            run->progress.hold != ATTEMPT_HOLD_RESULT && strcmp(run->job, job->name) == 0)
+            since_ms = MIN_OF(since_ms, run->progress.ready_ms);
     }
     return since_ms == INT64_MAX ? 0 : since_ms;
 }
 
 bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    if (!job->vote_problem || pending->taken_ms ||
-        !(pending->awaits_votes || vote_wait_since_ms(schedule, job)) ||
+    if (!job->vote_problem || pending->progress.hold == ATTEMPT_HOLD_RESULT ||
+        !(attempt_awaits_votes(&pending->progress) || vote_wait_since_ms(schedule, job)) ||
         schedule->self->wall_ms <
             until_ms(schedule, job, &pending->key, pending->attempt, condition_ready_ms(schedule, pending)))
         return false;
@@ -264,19 +262,24 @@ static bool may_be_voting_elsewhere(const struct schedule *schedule, const struc
            schedule->self->now_ms <= job->evidence.takeover_ms + HANDOVER_MS;
 }
 
+static bool has_failed_round(const struct jobs_pending *pending)
+{
+    return attempt_awaits_votes(&pending->progress) || pending->progress.hold == ATTEMPT_HOLD_RESULT;
+}
+
 bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
 {
     if (!job->spec.is_at_most_once)
         return false;
     for (size_t i = 0; i < job->pending.count; i++)
-        if (job->pending.items[i].awaits_votes || job->pending.items[i].taken_ms)
+        if (has_failed_round(&job->pending.items[i]))
             return true;
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         // Only the first due time waits for a late run, as after any other outage.
-        const bool is_late = run->was_held && !jobs_definition(schedule->jobs, job)->when.count &&
+        const bool is_late = run->progress.hold && !jobs_definition(schedule->jobs, job)->when.count &&
                              job->pending.count && job->pending.items[0].cause != FRAME_QUEUED;
-        if ((run->state == RUN_STARTING || is_late) && strcmp(run->job, job->name) == 0)
+        if ((attempt_is_starting(&run->progress) || is_late) && strcmp(run->job, job->name) == 0)
             return true;
     }
     return vote_deferral_is_trying(schedule, job) || may_be_voting_elsewhere(schedule, job);
@@ -302,15 +305,15 @@ void vote_wait_for_causes(struct schedule *schedule, struct job *job)
     const int64_t wall_ms = schedule->self->wall_ms;
     for (size_t i = job->spec.is_at_most_once ? job->pending.count : 0; i-- > 0;) {
         struct jobs_pending pending = job->pending.items[i];
-        if (pending.entry || pending.awaits_votes || pending.taken_ms || pending.start_ms > wall_ms ||
+        if (pending.entry || has_failed_round(&pending) || pending.start_ms > wall_ms ||
             !vote_wait_lacks_cause(schedule, job, &pending.key))
             continue;
         (void)jobs_remove_pending(schedule->jobs, job, i);
-        pending.ready_ms = condition_ready_ms(schedule, &pending);
+        pending.progress.ready_ms = condition_ready_ms(schedule, &pending);
         pending.start_ms = wall_ms + PAUSE_MS_MIN;
-        pending.is_held = true;
+        attempt_hold(&pending.progress, ATTEMPT_HOLD_CAUSE, schedule->self->now_ms);
         pending.cause = FRAME_QUEUED;
-        if (wall_ms < pending.ready_ms + VOTE_WAIT_CAUSE_MS)
+        if (wall_ms < pending.progress.ready_ms + VOTE_WAIT_CAUSE_MS)
             jobs_add_pending(job, &pending);
         else
             schedule_close(schedule, job, &pending.key, LEDGER_MISSED,

@@ -7,6 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/scheduler/launch_request.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"
@@ -488,4 +489,10 @@ void support_core_run_timers(struct support_core *core)
 {
     while (timer_queue_run(&core->self.timers, core->self.now_ms))
         ;
+}
+
+void support_core_launch(struct support_core *core, struct job *job, struct jobs_pending pending)
+{
+    attempt_move(&pending.progress, ATTEMPT_QUEUED);
+    (void)launch_run(&core->schedule, job, &pending);
 }

@@ -101,5 +101,7 @@ struct bytes support_core_last_sent(const struct support_core *core, const struc
 
 // Runs the timers that have expired, as the end of a step of the real core does.
 void support_core_run_timers(struct support_core *core);
+// Starts an attempt without waiting for a slot.
+void support_core_launch(struct support_core *core, struct job *job, struct jobs_pending pending);
 
 #endif

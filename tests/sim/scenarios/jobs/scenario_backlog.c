@@ -314,6 +314,26 @@ static void idle_job_rests(void **state)
     end(&trial);
 }
 
+static void run_that_waits_for_a_condition_keeps_its_place(void **state)
+{
+    (void)state;
+    static const struct conditions_item on_mains = {.kind = CONDITIONS_MAINS};
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct trial trial =
+            begin(kind, 1, (struct sim_job){.when = {&on_mains, 1}, .wait_limit_ms = HOURS(1)});
+        struct sim_runner *runner = &trial.sim->nodes[0]->runner;
+        runner->when_rule = FRAME_RULE_NOT_NOW;
+        runner->when_reading = REASON_CONST(ON_BATTERY);
+        cause_runs(&trial, 2);
+        sim_run(trial.sim, MINUTES(5));
+        runner->when_rule = 0;
+        cause_runs(&trial, 1);
+        sim_run(trial.sim, MINUTES(2));
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +344,7 @@ int main(void)
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(retry_keeps_its_place),
+        cmocka_unit_test(run_that_waits_for_a_condition_keeps_its_place),
         cmocka_unit_test(later_run_replaces_a_retry_if_the_job_asks_for_that),
         cmocka_unit_test(cancellation_covers_all_earlier_causes_and_no_later_one),
         cmocka_unit_test(queue_shows_what_waits_and_why),

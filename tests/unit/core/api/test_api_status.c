@@ -35,7 +35,7 @@ static void status_counts_jobs_runs_and_members(void **state)
     jobs_find(&core->jobs, "main/b")->ownership.role = OWNER_STATE_NONE;
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_QUEUED});
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_SCHEDULED});
-    runs_add(&core->runs, &id, job)->state = RUN_RUNNING;
+    runs_add(&core->runs, &id, job)->progress.state = ATTEMPT_RUNNING;
     const struct control_status *status =
         &query((struct control_request){.kind = CONTROL_STATUS})->replies[0].is.status;
     assert_int_equal(status->jobs, 3);

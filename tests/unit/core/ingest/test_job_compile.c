@@ -189,7 +189,7 @@ static void restored_incarnation_regains_its_active_runs(void **state)
     struct buffer revocation = {0};
     struct ingest_result note;
     struct job *job = defined_and_claimed();
-    runs_add(&core->runs, &id, job)->state = RUN_RUNNING;
+    runs_add(&core->runs, &id, job)->progress.state = ATTEMPT_RUNNING;
     (void)ingest(support_delete(&core->keys, &core->keys.bob, "backup", 2, 1000));
     job = ingest(support_define(&core->keys, &core->keys.bob, "backup", 3, 1));
     assert_int_equal(job->run_count, 0); // the run belongs to the previous incarnation

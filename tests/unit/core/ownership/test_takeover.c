@@ -305,7 +305,7 @@ static void reply_lists_local_runs(void **state)
     (void)state;
     const struct jobs_pending pending = {
         .key = schedule_key(&core->schedule, job, &job->triggers[0], SUPPORT_WALL_MS), .attempt = 1};
-    launch_run(&core->schedule, job, &pending);
+    support_core_launch(core, job, pending);
     receive_request(2, 1);
     settle();
     assert_int_equal(answer_to(1).running_count, 1);

@@ -31,7 +31,7 @@ static struct ledger_result run_at(struct job *job, int64_t second)
     const struct jobs_pending pending = {.key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms),
                                          .attempt = 1};
     const struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &pending.key, 1);
-    launch_run(&core->schedule, job, &pending);
+    support_core_launch(core, job, pending);
     return (struct ledger_result){.occurrence = claim.occurrence,
                                   .run = claim.run,
                                   .attempt = 1,

@@ -129,7 +129,7 @@ static void result_is_acknowledged_with_the_write_containing_it(void **state)
     const struct ledger_claim claim = claim_of(job, 1);
     const struct attempts_key key = attempts_key_of(&claim.occurrence, claim.occurrence.due_ms);
     const struct jobs_pending pending = {.key = key, .attempt = 1};
-    launch_run(&core->schedule, job, &pending);
+    support_core_launch(core, job, pending);
     runs_end(&core->runs, runs_find(&core->runs, &claim.run));
     runs_result_queued(&core->runs, &claim.run);
     const struct ledger_result result = result_of(&claim, "");

@@ -21,10 +21,10 @@ static struct run *start(struct job *job, int64_t minute)
         .key = schedule_key(&core->schedule, job, &job->triggers[0], SUPPORT_WALL_MS + minute * MINUTE_MS),
         .attempt = 1};
     const struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &pending.key, 1);
-    launch_run(&core->schedule, job, &pending);
+    support_core_launch(core, job, pending);
     struct run *run = runs_find(&core->runs, &claim.run);
     assert_non_null(run);
-    run->state = RUN_RUNNING;
+    run->progress.state = ATTEMPT_RUNNING;
     return run;
 }
 
@@ -118,7 +118,7 @@ static void duplicate_launch_creates_one_run(void **state)
     struct job *job = job_called("backup");
     const struct run *run = start(job, 1);
     const struct jobs_pending again = {.key = run->key, .attempt = 1};
-    launch_run(&core->schedule, job, &again);
+    support_core_launch(core, job, again);
     assert_int_equal(core->runs.count, 1);
     assert_int_equal(job->run_count, 1);
 }
@@ -128,7 +128,7 @@ static void cancel_stops_only_the_active_runs_of_the_job(void **state)
     (void)state;
     struct job *backup = job_called("backup"), *report = job_called("report");
     struct run *first = start(backup, 1), *over = start(backup, 2), *other = start(report, 1);
-    over->state = RUN_ENDED;
+    over->progress.state = ATTEMPT_ENDED;
     support_core_drain(core);
     assert_int_equal(runs_cancel(&core->runs, "main/backup", NULL), 1);
     assert_memory_equal(&support_core_next_frame(core, FRAME_SIGNAL)->run, &first->id, sizeof first->id);
@@ -143,7 +143,7 @@ static void timer_is_set_only_while_a_run_needs_it(void **state)
     struct run *run = start(job_called("backup"), 1);
     assert_true(runs_deadline_ms(&core->runs) == UINT64_MAX);
     core->runs.tick_ms = core->self.now_ms + 500;
-    run->state = RUN_STARTING; // the runner has not replied yet
+    run->progress.state = ATTEMPT_STARTING; // the runner has not replied yet
     assert_int_equal(runs_deadline_ms(&core->runs), core->runs.tick_ms);
     core->runs.needs_resume = true;
     assert_int_equal(runs_deadline_ms(&core->runs), core->self.now_ms);

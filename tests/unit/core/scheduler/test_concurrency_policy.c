@@ -37,7 +37,7 @@ static void start_first(struct job *job)
 {
     const struct jobs_pending pending = due(job, 1, FRAME_SCHEDULED);
     core->self.wall_ms = pending.start_ms;
-    launch_run(&core->schedule, job, &pending);
+    support_core_launch(core, job, pending);
     assert_int_equal(job->run_count, 1);
     support_core_drain(core);
 }
@@ -88,7 +88,8 @@ static void catch_up_run_waits_despite_skip_policy(void **state)
 static void event_run_is_queued_by_default(void **state)
 {
     (void)state;
-    struct jobs_pending event = {.key = {.schedule_version = 1, .cause = {{1}}}, .attempt = 1};
+    struct jobs_pending event = {
+        .key = {.schedule_version = 1, .cause = {{1}}}, .attempt = 1, .progress.caused_ms = SUPPORT_WALL_MS};
     struct job *job = add_job(DEFINITION_BUSY_DEFAULT);
     start_first(job);
     assert_int_equal(concurrency_decide(&core->schedule, job, &event), START_LATER);
@@ -162,7 +163,7 @@ static void manual_rerun_yields_to_scheduled_runs(void **state)
     core->self.wall_ms = regular.start_ms;
     assert_int_equal(concurrency_decide(&core->schedule, job, &again), START_LATER);
     assert_int_equal(concurrency_decide(&core->schedule, job, &regular), START_NOW);
-    launch_run(&core->schedule, job, &again); // a rerun delays scheduled runs instead of skipping them
+    support_core_launch(core, job, again); // a rerun delays scheduled runs instead of skipping them
     assert_int_equal(concurrency_decide(&core->schedule, job, &regular), START_LATER);
 }
 

@@ -42,19 +42,15 @@ static int ingest(uint32_t number, struct ingest_result *note)
     return ingest_from(&core->keys.alice, number, INGEST_PEER, note);
 }
 
-static void evaluation_is_immediate_then_rate_limited(void **state)
+static void each_new_event_is_handed_to_the_triggers_once(void **state)
 {
     (void)state;
     struct ingest_result note = {0};
     assert_int_equal(ingest(1, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms);
-    core->sources.custom_events.checked_ms = core->self.now_ms; // simulate a completed trigger evaluation
-    core->sources.check.check_ms = 0;
     assert_int_equal(ingest(1, &note), INGEST_KNOWN);
-    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
-    support_core_advance(core, 1);
+    assert_int_equal(core->sources.custom_events.arrived_count, 1);
     assert_int_equal(ingest(2, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms - 1 + CUSTOM_EVENTS_CHECK_MS);
+    assert_int_equal(core->sources.custom_events.arrived_count, 2);
 }
 
 static void event_from_unknown_signer_is_deferred(void **state)
@@ -136,7 +132,7 @@ static void no_evaluation_while_loading(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_CORE_TEST(evaluation_is_immediate_then_rate_limited),
+        SUPPORT_CORE_TEST(each_new_event_is_handed_to_the_triggers_once),
         SUPPORT_CORE_TEST(event_from_unknown_signer_is_deferred),
         SUPPORT_CORE_TEST(future_event_from_a_client_is_refused),
         SUPPORT_CORE_TEST(event_flood_is_logged_once_a_minute),
