@@ -18,16 +18,20 @@ def modules(prefix, names):
     return [[os.path.normpath(os.path.join(prefix, part)) for part in word.split("+")] for word in names.split()]
 
 
+CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
+    "fleet": "state+membership+transport+clock/clock_trust+clone/clone_state+join/join_sessions",
+    "jobs": "job+run+groups+voting+replication+triggers/sources+backlog/backlog+"
+            "query/pending_answer+query/subscriptions+alerts/job_health+alerts/alert_policy",
+    "scheduling": "triggers+backlog+scheduler+ownership+alerts",
+    "requests": "ingest+clock+join+query+api",
+    "routing": "handlers+clone+core+core_setup+core_state",
+}
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without
 # its subfolders) or a file name without suffix; the file name takes precedence.
 # Some features keep their state in a low module and their handlers in a high one, so they are listed twice.
 ORDER = [
     *modules("node", "core/event+core/effect calendar+calendar/text core/queue ledger"),
-    *modules("node/core", "state+clock/clock_trust membership+clone/clone_state transport+join/join_sessions "
-                          "triggers/sources/upstream_fan_in job backlog/backlog groups voting "
-                          "replication query/pending_answer+query/subscriptions "
-                          "triggers/sources+alerts/job_health+alerts/alert_policy run scheduler backlog+triggers+alerts "
-                          "ownership ingest+clock+join+query api+query/peer_reply_gathering handlers+clone+core+core_setup+core_state"),
+    *modules("node/core", " ".join(CORE_LAYERS.values())),
     ["node/os"],
     *modules("node/runner", "disk dns sandbox trust secrets masking exec conditions watch authorize upgrade loop"),
     *modules("node/io", "store json event_feed+control_server http ."),
