@@ -40,6 +40,13 @@ int attempts_key_compare(const struct attempts_key *a, const struct attempts_key
     return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
 }
 
+uint64_t attempts_key_hash(const char *job, uint64_t incarnation, const struct attempts_key *key)
+{
+    const uint64_t parts[] = {short_hash(key->target.b, bytes_of_text(job)), incarnation,
+                              key->schedule_version, key->trigger, (uint64_t)key->due_ms};
+    return short_hash(key->cause.b, bytes_of(parts, sizeof parts));
+}
+
 int attempts_series_compare(const struct ledger_occurrence *a, const struct ledger_occurrence *b)
 {
     const struct attempts_key left = attempts_key_of(a, 0), right = attempts_key_of(b, 0);

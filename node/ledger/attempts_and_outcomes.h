@@ -105,6 +105,8 @@ struct ledger_occurrence attempts_occurrence(const char *job, uint64_t incarnati
                                              const struct attempts_key *key);
 int attempts_key_compare(const struct attempts_key *a,
                          const struct attempts_key *b); // Compares two keys for sorting, by due time first.
+// Hashes an occurrence for tables in memory. It is not collision-resistant, unlike occurrence_id_of().
+uint64_t attempts_key_hash(const char *job, uint64_t incarnation, const struct attempts_key *key);
 // Compares two keys by schedule version, trigger and target only. Returns 0 if all three are equal.
 int attempts_key_compare_series(const struct attempts_key *a, const struct attempts_key *b);
 int attempts_series_compare(const struct ledger_occurrence *a,

@@ -19,7 +19,20 @@ void history_deinit(struct history *history)
         free(due->reason);
     }
     free(history->items);
+    hash_index_deinit(&history->index);
     *history = (struct history){0};
+}
+
+// Adds the rows that the index lacks. A row whose hash is taken gets the next free one.
+static void update_index(struct history *history)
+{
+    for (size_t i = history->index.count; i < history->count; i++) {
+        const struct history_item *due = &history->items[i];
+        uint64_t hash = attempts_key_hash(due->job, due->incarnation, &due->key);
+        while (hash_index_get(&history->index, hash))
+            hash++;
+        hash_index_put(&history->index, hash, i + 1);
+    }
 }
 
 static struct history_item *due_of(struct history *history, const struct ledger_occurrence *occurrence,
@@ -27,8 +40,10 @@ static struct history_item *due_of(struct history *history, const struct ledger_
 {
     struct attempts_key key = attempts_key_of(occurrence, due_ms);
     assert(count > 0); // a count of 0 is reserved for marking rows to be removed (history_range.c)
-    for (size_t i = history->count; i-- > 0;) {
-        struct history_item *due = &history->items[i];
+    update_index(history);
+    uint64_t hash = attempts_key_hash(occurrence->job, occurrence->incarnation, &key);
+    for (size_t at; (at = hash_index_get(&history->index, hash)); hash++) {
+        struct history_item *due = &history->items[at - 1];
         if (due->count == count && due->incarnation == occurrence->incarnation &&
             attempts_key_compare(&due->key, &key) == 0 && strcmp(due->job, occurrence->job) == 0)
             return due;
@@ -250,6 +265,7 @@ void history_sort_by_run(struct history *history)
     struct history_item *parent = NULL;
     if (!history->count)
         return;
+    hash_index_deinit(&history->index);
     qsort(history->items, history->count, sizeof *history->items, by_parent);
     for (struct history_item *due = history->items; due < history->items + history->count; due++) {
         bool has_target = !node_id_is_zero(&due->key.target);

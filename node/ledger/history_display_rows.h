@@ -10,6 +10,7 @@
 #define NODE_LEDGER_HISTORY_DISPLAY_ROWS_H
 
 #include "node/ledger/attempts_and_outcomes.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/ledger_records.h"
@@ -70,6 +71,7 @@ enum { HISTORY_SOURCE_MAX = 64 };
 struct history {
     struct history_item *items; // owned; unsorted until history_sort()
     size_t count, capacity;
+    struct hash_index index; // from attempts_key_hash() to position + 1; emptied whenever rows move
     struct node_id sources[HISTORY_SOURCE_MAX]; // the nodes that supplied records
     size_t source_count;
 };

@@ -16,6 +16,13 @@ static int compare_series(const struct history_item *a, const struct history_ite
     return order ? order : attempts_key_compare_series(&a->key, &b->key);
 }
 
+static int by_series(const void *a, const void *b)
+{
+    const struct history_item *left = a, *right = b;
+    int order = compare_series(left, right);
+    return order ? order : attempts_key_compare(&left->key, &right->key);
+}
+
 static const char *reason_of(const struct history_item *due)
 {
     return due->reason ? due->reason : "";
@@ -69,6 +76,20 @@ static bool overlap(const struct history_item *a, const struct history_item *b)
     return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
 }
 
+struct neighbours { // the rows [first, end) of a history that is sorted by_series()
+    size_t first, end;
+};
+
+// Moves `near` on to the rows that may overlap row `at`, among the first `count`. Call with ascending `at`.
+static void find_neighbours(const struct history_item *rows, size_t count, size_t at, struct neighbours *near)
+{
+    while (near->first < at && !overlap(&rows[near->first], &rows[at]))
+        near->first++;
+    near->end = at + 1;
+    while (near->end < count && overlap(&rows[near->end], &rows[at]))
+        near->end++;
+}
+
 // Returns true if row `a` takes precedence over the overlapping row `b`. A row for one due time beats a row
 // for several; then the higher status wins, then the earlier start, then the later end.
 static bool takes_precedence(const struct history_item *a, const struct history_item *b)
@@ -103,12 +124,12 @@ struct span {
 // For a row that covers several skipped due times, returns the time spans that rows of higher precedence also
 // cover, sorted by start. Each of those rows that is for a single due time inherits this row's skip status if
 // that is higher than its own.
-static struct span *find_covered(struct history *history, size_t original_count,
+static struct span *find_covered(struct history *history, struct neighbours near,
                                  const struct history_item *range, size_t *ret_count)
 {
     struct span *covered = NULL;
     size_t count = 0, capacity = 0;
-    for (size_t i = 0; i < original_count; i++) {
+    for (size_t i = near.first; i < near.end; i++) {
         struct history_item *other = &history->items[i];
         if (other == range || !overlap(other, range) || !takes_precedence(other, range))
             continue;
@@ -160,20 +181,16 @@ static void remove_marked(struct history *history)
             free(history->items[i].reason);
     }
     history->count = kept;
+    hash_index_deinit(&history->index);
 }
 
-// Returns true if a longer skip record covers all due times of this one. That happens because a skip record
-// is rewritten as more due times are skipped.
-static bool is_contained(const struct history *history, const struct history_item *due)
+// Returns true if the longer skip record `range` covers all due times of `due`. That happens because a skip
+// record is rewritten as more due times are skipped.
+static bool contains(const struct history_item *range, const struct history_item *due)
 {
-    for (size_t i = 0; !due->run_count && i < history->count; i++) {
-        const struct history_item *other = &history->items[i];
-        if (!other->run_count && other->count > due->count && other->skip >= due->skip &&
-            other->key.due_ms <= due->key.due_ms && other->last_due_ms >= due->last_due_ms &&
-            overlap(other, due) && hash_equal(&other->key.cause, &due->key.cause))
-            return true;
-    }
-    return false;
+    return !due->run_count && range->count > due->count && range->skip >= due->skip &&
+           range->key.due_ms <= due->key.due_ms && range->last_due_ms >= due->last_due_ms &&
+           overlap(range, due) && hash_equal(&range->key.cause, &due->key.cause);
 }
 
 // Removes each row of skipped due times that lies entirely within a longer one. It is safe to mark rows as
@@ -181,14 +198,24 @@ static bool is_contained(const struct history *history, const struct history_ite
 // remains.
 static void remove_contained(struct history *history)
 {
-    for (size_t i = 0; i < history->count; i++)
-        if (is_contained(history, &history->items[i]))
-            history->items[i].count = 0;
+    struct neighbours near = {0};
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->items[i].count <= 1)
+            continue;
+        find_neighbours(history->items, history->count, i, &near);
+        for (size_t k = near.first; k < near.end; k++)
+            if (contains(&history->items[i], &history->items[k]))
+                history->items[k].count = 0;
+    }
     remove_marked(history);
 }
 
 void history_split(struct history *history, history_find_trigger *find_trigger, const void *context)
 {
+    struct neighbours near = {0};
+    if (!history->count)
+        return;
+    qsort(history->items, history->count, sizeof *history->items, by_series);
     remove_contained(history);
     size_t original_count = history->count;
     AUTO_FREE bool *is_split = base_alloc(original_count + 1, sizeof *is_split);
@@ -198,8 +225,8 @@ void history_split(struct history *history, history_find_trigger *find_trigger, 
         size_t covered_count = 0;
         if (range.count == 1 || !find_series(&range, find_trigger(context, &range), &series))
             continue;
-        AUTO_FREE struct span *covered =
-            find_covered(history, original_count, &history->items[i], &covered_count);
+        find_neighbours(history->items, original_count, i, &near);
+        AUTO_FREE struct span *covered = find_covered(history, near, &history->items[i], &covered_count);
         is_split[i] = covered_count > 0;
         if (is_split[i])
             add_pieces(history, &range, &series, covered, covered_count);
@@ -294,13 +321,6 @@ void history_keep(struct history *history, history_filter *is_kept, const void *
 }
 
 // --- merging ---
-
-static int by_series(const void *a, const void *b)
-{
-    const struct history_item *left = a, *right = b;
-    int order = compare_series(left, right);
-    return order ? order : attempts_key_compare(&left->key, &right->key);
-}
 
 bool history_never_ran(const struct history_item *due)
 {
