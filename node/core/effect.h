@@ -7,6 +7,7 @@
 #define NODE_CORE_EFFECT_H
 
 #include "node/core/event.h"
+#include "proto/peer/run_filter.h"
 
 enum effect_kind {
     EFFECT_STORE,    // write to disk, in order; EVENT_STORED reports durability
@@ -117,6 +118,7 @@ struct effect_query {
     struct run_id run; // if set for EFFECT_QUERY_RUN, a task is returned without the other tasks of its run
     struct hash cause;
     struct node_id target;
+    struct run_filter filter; // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING
     uint32_t from;
     // Time range of the query, where 0 means unbounded. EFFECT_QUERY_IDS and EFFECT_QUERY_DIGESTS count their

@@ -39,6 +39,8 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(622, struct control_request, task),
     CODEC_ANY(280, struct control_request, owner_only),
     CODEC_ANY(290, struct control_request, folds_last),
+    CODEC_ANY(730, struct control_request, unfinished),
+    CODEC_ANY(731, struct control_request, root_ms),
     CODEC_ANY(465, struct control_request, with_spent),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),

@@ -123,6 +123,8 @@ struct control_request {
     bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
     bool with_spent; // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
     bool folds_last; // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
+    bool unfinished; // for CONTROL_RUNS: only the newest run and those that have not ended
+    int64_t root_ms; // for CONTROL_RUNS: only the runs whose root has this time, or 0 for all
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };

@@ -17,6 +17,7 @@
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
+#include "proto/peer/run_filter.h"
 #include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
@@ -359,6 +360,7 @@ struct message_query {
     struct hash cause;
     uint32_t first_segment;
     int64_t since_ms, until_ms;
+    struct run_filter filter;      // since 1.1; a node that does not know it sends records instead
     struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
     bool wants_jobs;               // in a METRICS query: also return the metrics of each job
     char after_job[NAME_JOB_SIZE]; // in a METRICS query: start after this job; "" for the first page
@@ -423,7 +425,7 @@ struct message_reply {
     const struct node_id *referrals;
     size_t referral_count;
     bool refers_to_all;
-    struct bytes counts; // for a COUNTS query: an encoded CONTROL_REPLY_TALLY
+    struct bytes counts; // for a COUNTS query: an encoded CONTROL_REPLY_TALLY; for a seek: its answer
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

@@ -8,8 +8,6 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
-enum { ROW_COUNT_MAX = 300 }; // enough to see a running run behind a full queue
-
 struct active_runs active_runs_fetch(const struct client *origin, const char *job)
 {
     struct active_runs runs = {0};
@@ -17,8 +15,8 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
     struct control_reply reply;
     int64_t due_ms = 0;
     if (client_open_again(origin, &client)) {
-        client_send(&client,
-                    &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = ROW_COUNT_MAX});
+        client_send(&client, &(struct control_request){
+                                 .kind = CONTROL_RUNS, .job = job, .limit = UINT32_MAX, .unfinished = true});
         while (client_next(&client, CONTROL_REPLY_RUN, &reply)) {
             const struct control_run *row = &reply.is.run;
             bool is_open = row->has_run && row->status == LEDGER_OPEN;

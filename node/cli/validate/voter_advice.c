@@ -13,7 +13,6 @@
 
 enum {
     VOTER_COUNT_MIN = 3,
-    RETRY_ROW_COUNT_MAX = 1000, // newest rows of the history that are searched before a retry
 };
 
 struct candidate {
@@ -121,7 +120,8 @@ int voter_advice_check_retry(struct client *client, const struct definition *def
     client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
                                                   .job = run->job,
                                                   .since_ms = run->root.time_ms,
-                                                  .limit = RETRY_ROW_COUNT_MAX});
+                                                  .root_ms = run->root.time_ms,
+                                                  .limit = UINT32_MAX});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *other = &reply.is.run;
         if (other->is_task || other->root.time_ms != run->root.time_ms ||

@@ -103,7 +103,9 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
 {
     struct answer *answer = answer_find(api->answers, query);
     if (answer && row->kind == EVENT_ROW_LIST) {
-        if (!answer->counter || !run_counter_on_list(answer, row->is.list))
+        if (row->index == HISTORY_SEEK_ROW)
+            history_seek_merge(&answer->seek, row->is.list);
+        else if (!answer->counter || !run_counter_on_list(answer, row->is.list))
             history_end_merge(&answer->history_end, row->is.list, api->self->wall_ms);
         return;
     }
@@ -115,6 +117,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
     // rows and rows written while the clock was wrong.
     if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
         return;
+    if (answer->deferred) // the row is from the disk
+        hash_index_put(&answer->verified, verified_records_tag(&api->self->verified, row->envelope), 1);
     if (answer->counter)
         run_counter_on_record(answer, row);
     if (signer_check(api->jobs, row) == SIGNER_REFUSED)
@@ -172,6 +176,10 @@ static void finish_query(struct api *api, struct answer *answer)
     }
     if (answer->counter)
         run_counter_on_rows(api, answer);
+    else if (answer->is_seeking)
+        api_search_seek_done(api, answer);
+    else if (answer->page)
+        api_window_done(api, answer);
     else if (KINDS[answer->kind].finish)
         KINDS[answer->kind].finish(api, answer);
     else
@@ -202,6 +210,9 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
 
 void api_rows_done(struct api *api, uint64_t query, bool failed)
 {
+    struct answer *answer = answer_find(api->answers, query);
+    if (answer)
+        peer_query_disk_done(api->ingest, answer);
     api_peer_done(api, query, failed ? fleet_node_name(api->fleet, &api->self->id) : NULL);
 }
 

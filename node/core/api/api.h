@@ -231,6 +231,8 @@ bool api_reply_if_match(struct api *api, const struct answer *answer, const stru
 void api_window(struct api *api, struct answer *answer, const struct control_request *request);
 void api_window_done(struct api *api, struct answer *answer);
 void api_window_more(struct api *api, struct answer *answer);
+// Queries a page of `limit` records from each node, from answer->since_ms to `until_ms`.
+void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, uint32_t limit);
 void api_event_log(struct api *api, uint64_t client, const struct control_request *request);
 void api_event_log_row(struct answer *answer, const struct event_log_entry *entry);
 void api_event_log_done(struct api *api, struct answer *answer);
@@ -244,6 +246,15 @@ const struct history_item *api_find_run(const struct answer *answer, const struc
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
 void api_logs_done(struct api *api, struct answer *answer);
+// Returns true if a run that a search has found may have output. The request then goes on with that run.
+bool api_logs_accept(struct api *api, struct answer *answer, const struct history_item *due);
+
+// Starts a search of the whole history (api_search.c). Returns false if the request has no filter for one.
+bool api_search(struct api *api, struct answer *answer, const struct control_request *request);
+// Offers a row of the current page. Returns false if that has ended the search; `answer` may then be freed.
+bool api_search_row(struct api *api, struct answer *answer, const struct history_item *due);
+void api_search_page_done(struct api *api, struct answer *answer);
+void api_search_seek_done(struct api *api, struct answer *answer);
 
 // api_queue.c
 void api_queue(struct api *api, uint64_t client, const struct control_request *request);

@@ -9,6 +9,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_page.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +18,6 @@ enum {
     ANSWER_LOGS_POLL_MS = 1000,
     // A run's result follows its end within seconds. This is how often a follower looks for it.
     ANSWER_LOGS_RESULT_POLLS = 5,
-    ANSWER_LOGS_NODE_SEARCH = BOUND(200, 2), // due times that are searched for the last run on a given node
 };
 
 void api_logs_more(struct api *api, struct answer *answer)
@@ -38,7 +38,7 @@ static void search_run(struct api *api, struct answer *answer)
                                  .job = answer->job,
                                  // Exclude runs that are scheduled but not due yet: they have no output
                                  .until_ms = api->self->wall_ms,
-                                 .limit = answer->node[0] ? ANSWER_LOGS_NODE_SEARCH : 5,
+                                 .limit = 5,
                                  .failed = answer->failed};
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", answer->run_prefix);
     peer_query_fleet(api->ingest, answer, &query);
@@ -59,6 +59,8 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
         return;
     answer->stage = ANSWER_FINDING_RUN;
     output_sources_of_job(api->ingest, answer, answer->job);
+    if (api_search(api, answer, request))
+        return;
     if (strlen(answer->run_prefix) < 2 * RUN_ID_SIZE || !output_sources_query_run(api->ingest, answer, NULL))
         search_run(api, answer);
 }
@@ -74,21 +76,22 @@ static bool may_have_output(const struct api *api, const struct answer *answer,
            (may_have_started && fleet_is_offline(api->fleet, &run->executor));
 }
 
-// Returns the history entry of the newest selected run that has started, or NULL. If that run is one task of
-// a larger run, returns the entry of the larger run.
+// Returns true if the row is a selected run that has started, or of which a task has.
+static bool is_chosen(struct api *api, const struct answer *answer, const struct history_item *due)
+{
+    for (const struct history_item *row = due; !due->is_task && row <= due + due->task_count; row++) {
+        const struct history_run *run = history_deciding_run(row);
+        if (run && ((row->is_task && run->attempt > 1) || may_have_output(api, answer, row, run)))
+            return api_run_is_selected(api, answer, due);
+    }
+    return false;
+}
+
 static const struct history_item *choose_due(struct api *api, const struct answer *answer)
 {
-    for (size_t i = 0; i < answer->history.count; i++) {
-        const struct history_item *due = &answer->history.items[i];
-        const struct history_run *run = history_deciding_run(due);
-        const bool is_retried_task = run && due->is_task && run->attempt > 1;
-        if (!run || !(is_retried_task || may_have_output(api, answer, due, run)))
-            continue;
-        while (due->is_task)
-            due--;
-        if (api_run_is_selected(api, answer, due))
-            return due;
-    }
+    for (size_t i = 0; i < answer->history.count; i++)
+        if (is_chosen(api, answer, &answer->history.items[i]))
+            return &answer->history.items[i];
     return NULL;
 }
 
@@ -193,23 +196,43 @@ static void lookup_done(struct api *api, struct answer *answer)
         search_run(api, answer);
 }
 
+static void show_run(struct api *api, struct answer *answer, const struct history_item *due,
+                     const struct history_run *run)
+{
+    if (due->task_count) {
+        api_reply_tasks(api, answer, due);
+        answer_finish(api->answers, answer, 0);
+    } else {
+        read_output(api, answer, due, run);
+    }
+}
+
+bool api_logs_accept(struct api *api, struct answer *answer, const struct history_item *due)
+{
+    struct history_page *page = answer->page; // holds `due`
+    if (!is_chosen(api, answer, due))
+        return false;
+    answer->page = NULL;
+    answer->next_ms = 0;
+    answer->reaches_end = false;
+    show_run(api, answer, due, history_deciding_run(due));
+    history_page_free(page);
+    return true;
+}
+
 static void search_done(struct api *api, struct answer *answer)
 {
     api_sort_history(api, answer, &answer->history);
     const struct history_run *run = NULL;
     const struct history_item *due =
         answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);
-    if (due && !run)
-        run = history_deciding_run(due);
-    if (due && due->task_count) {
-        api_reply_tasks(api, answer, due);
-        answer_finish(api->answers, answer, 0);
-    } else if (run) {
-        read_output(api, answer, due, run);
+    if (due) {
+        show_run(api, answer, due, run ? run : history_deciding_run(due));
     } else if (answer->is_own_only) {
         answer_close(api->answers, answer, 4,
                      "this node is a worker and has no such run; ask a peer from `katydid members`");
-    } else if (answer->history_end.deleted_ms && (answer->run_prefix[0] || !answer->history.count)) {
+    } else if (answer->history_end.deleted_ms &&
+               (answer->run_prefix[0] || (!answer->history.count && !answer->node[0]))) {
         answer_close(api->answers, answer, 4, "%s; %s",
                      answer->run_prefix[0] ? "no stored run has an id with that prefix" : "no run is stored",
                      reason_text(history_end_reason(&answer->history_end).packed).text);

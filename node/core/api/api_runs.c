@@ -15,10 +15,6 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    // To find due times that ran more than once, at least this many due times are fetched and examined here.
-    // The queried nodes cannot do the filtering, because each may know of only one of the runs. The runs of
-    // one node are found in the same way.
-    DUPLICATE_SEARCH_MIN = BOUND(2000, 2),
     OFFLINE_SEARCH_MS = 2000, // time limit for finding the runs that lack only an offline node
     // Time limits for looking up the last runs of one job listing, for healthy and for unhealthy jobs
     LAST_RUN_HEALTHY_MS = 1500,
@@ -57,6 +53,8 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
         api_window(api, answer, request);
         return;
     }
+    if (api_search(api, answer, request))
+        return;
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = answer->job,
                                  .since_ms = request->since_ms,
@@ -64,8 +62,6 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
                                  .until_ms = api->self->wall_ms,
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
                                  .failed = request->failed};
-    if (request->duplicates || answer->node[0])
-        query.limit = MAX_OF(query.limit, (uint32_t)DUPLICATE_SEARCH_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
 }
@@ -140,10 +136,6 @@ void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
     answer->reaches_end = deleted_ms && deleted_ms >= answer->since_ms;
-    if (answer->page) {
-        api_window_done(api, answer);
-        return;
-    }
     if (answer->failed && !answer->run_prefix[0] && query_offline_runs(api, answer))
         return;
     api_split_history(api, answer);

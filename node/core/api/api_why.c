@@ -530,8 +530,6 @@ static const struct history_item *choose_task(const struct api *api, const struc
     return chosen;
 }
 
-enum { LATER_RUN_COUNT = BOUND(200, 2) };
-
 // Queries the runs after the requested time, once, because a run that was triggered then may have been
 // recorded later. Returns false if there is nothing to query.
 static bool query_later_runs(struct api *api, struct answer *answer)
@@ -543,8 +541,7 @@ static bool query_later_runs(struct api *api, struct answer *answer)
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
                                  .job = answer->job,
                                  .since_ms = answer->at_ms,
-                                 .until_ms = api->self->wall_ms,
-                                 .limit = LATER_RUN_COUNT};
+                                 .until_ms = api->self->wall_ms};
     answer->has_later_runs = true;
     history_deinit(&answer->history);
     peer_query_fleet(api->ingest, answer, &query);

@@ -23,8 +23,9 @@ enum {
     WINDOW_LINE_COUNT_MAX = BOUND(500, 8),
 };
 
-static void query_page(struct api *api, struct answer *answer, struct history_page *page)
+void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, uint32_t limit)
 {
+    struct history_page *page = history_page_new(answer->since_ms, until_ms, limit);
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
                                  .job = answer->job,
                                  .since_ms = page->since_ms,
@@ -40,7 +41,7 @@ void api_window(struct api *api, struct answer *answer, const struct control_req
 {
     int64_t until_ms = MIN_OF(request->until_ms, api->self->wall_ms);
     uint32_t limit = MIN_OF(answer->limit, (uint32_t)WINDOW_RECORD_COUNT_MAX);
-    query_page(api, answer, history_page_new(request->since_ms, until_ms, limit + 1));
+    api_window_page(api, answer, until_ms, limit + 1);
 }
 
 void api_window_done(struct api *api, struct answer *answer)
@@ -48,14 +49,15 @@ void api_window_done(struct api *api, struct answer *answer)
     const struct history_page *page = answer->page;
     if (history_page_is_crowded(page) && page->limit < WINDOW_RAISED_LIMIT) {
         uint32_t limit = MIN_OF(page->limit * WINDOW_GROWTH, (uint32_t)WINDOW_RAISED_LIMIT);
-        query_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
+        api_window_page(api, answer, page->until_ms, limit);
         return;
     }
     // If a single millisecond has more records than the largest page can hold, mark the page as truncated.
     // The next page then skips the remaining records of that millisecond.
-    answer->is_truncated = history_page_is_crowded(page);
-    answer->at_ms = history_page_cutoff_ms(page) - answer->is_truncated;
+    answer->is_truncated |= history_page_is_crowded(page);
+    answer->at_ms = history_page_cutoff_ms(page) - history_page_is_crowded(page);
     answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
+    answer->reaches_end = answer->history_end.deleted_ms >= MAX_OF(answer->since_ms, 1);
     answer->stage = ANSWER_PAGING;
     api_window_more(api, answer);
 }
@@ -66,6 +68,10 @@ static size_t sort_bucket(struct api *api, struct answer *answer)
     size_t count = bucket->count;
     api_clip_history(api, bucket, answer->at_ms, answer->page->until_ms);
     api_sort_history(api, answer, bucket);
+    if (answer->search.filter.kind) {
+        history_merge(bucket, api_find_trigger, api);
+        history_sort(bucket);
+    }
     return count;
 }
 
@@ -77,12 +83,19 @@ void api_window_more(struct api *api, struct answer *answer)
     for (; count < WINDOW_STEP_COUNT; count++) {
         const struct history_item *due = history_page_next(answer->page);
         if (!due) {
-            answer_finish(api->answers, answer, 0);
+            if (answer->search.filter.kind)
+                api_search_page_done(api, answer);
+            else
+                answer_finish(api->answers, answer, 0);
             return;
         }
-        if (history_time_ms(due) <= answer->page->until_ms &&
-            MAX_OF(history_time_ms(due), due->last_due_ms) > answer->at_ms)
+        if (history_time_ms(due) > answer->page->until_ms ||
+            MAX_OF(history_time_ms(due), due->last_due_ms) <= answer->at_ms)
+            continue;
+        if (!answer->search.filter.kind)
             (void)api_reply_if_match(api, answer, due);
+        else if (!api_search_row(api, answer, due))
+            return;
     }
     answer->poll_ms = api->self->now_ms + 1;
 }

@@ -15,7 +15,7 @@
 #include <string.h>
 
 enum {
-    PAGE_RUN_COUNT = BOUND(64, 4),
+    PAGE_RUN_COUNT = BOUND(512, 4),
     PAGE_RUN_COUNT_MIN = 4,
     PAGE_RUN_COUNT_MAX = 8192, // reached only if thousands of runs share a millisecond
     PAGE_TASK_COUNT = BOUND(2048, 8),
@@ -73,10 +73,22 @@ bool run_counter_on_query(struct api *api, const struct node_id *from, struct by
     return true;
 }
 
+static bool has_tasks(const struct job *job)
+{
+    return job && job->row && (job->spec.is_per_node || job->spec.fanout_kind);
+}
+
+static uint64_t output_limit_bytes(const struct api *api, const char *name)
+{
+    const struct job *job = jobs_find(api->jobs, name);
+    const uint64_t limit_bytes = job && job->row ? jobs_definition(api->jobs, job)->output_limit_bytes : 0;
+    return limit_bytes ? limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT;
+}
+
 // Returns the number of runs per page, which is lower if each has many tasks.
 static uint32_t page_run_count(struct api *api, const struct job *job)
 {
-    if (!job || !job->row || (!job->spec.is_per_node && !job->spec.fanout_kind))
+    if (!has_tasks(job))
         return PAGE_RUN_COUNT;
     const size_t task_count =
         MAX_OF(owner_view_get(api->jobs)->count, (size_t)jobs_definition(api->jobs, job)->fanout.count);
@@ -98,7 +110,10 @@ static bool begin_job(struct api *api, struct answer *answer)
         }
         snprintf(answer->job, sizeof answer->job, "%s", name);
         answer->at_ms = api->self->wall_ms;
-        answer->limit = page_run_count(api, jobs_find(api->jobs, name));
+        const struct job *job = jobs_find(api->jobs, name);
+        counter->may_seek = counter->is_active && !has_tasks(job);
+        answer->is_seeking = false;
+        answer->limit = counter->may_seek ? PAGE_RUN_COUNT_MIN : page_run_count(api, job);
         answer->history_end = (struct history_end){0};
         counter->is_troubled = counter->is_incomplete = false;
         return true;
@@ -140,6 +155,17 @@ bool run_counter_on_list(struct answer *answer, struct bytes list)
     return true;
 }
 
+// Returns the filter of the next query. Seeks and pages alternate.
+static struct run_filter next_filter(const struct api *api, const struct answer *answer)
+{
+    if (!answer->counter->may_seek || answer->is_seeking)
+        return (struct run_filter){.kind = RUN_FILTER_NONE};
+    if (!answer->counter->names_troubled || answer->counter->is_troubled)
+        return (struct run_filter){.kind = RUN_FILTER_IRREGULAR};
+    return (struct run_filter){.kind = RUN_FILTER_TROUBLED,
+                               .value = (int64_t)output_limit_bytes(api, answer->job)};
+}
+
 // Queries the next page, passing over the jobs for which neither the disk nor a peer has to be asked. Returns
 // false if no job is left.
 static bool query_page(struct api *api, struct answer *answer)
@@ -149,6 +175,7 @@ static bool query_page(struct api *api, struct answer *answer)
                                      .job = answer->job,
                                      .since_ms = answer->since_ms,
                                      .until_ms = answer->at_ms,
+                                     .filter = next_filter(api, answer),
                                      .limit = answer->limit};
         if (answer->counter->is_active)
             peer_query_fleet(api->ingest, answer, &query);
@@ -240,11 +267,9 @@ static int64_t find_cutoff_ms(struct answer *answer)
 
 static bool is_troubled(const struct api *api, const struct control_run *row)
 {
-    const struct job *job = jobs_find(api->jobs, row->job);
-    const uint64_t limit_bytes = job && job->row ? jobs_definition(api->jobs, job)->output_limit_bytes : 0;
     return (row->status != LEDGER_OK && row->status != LEDGER_OPEN) || run_reply_is_retrying(row) ||
            row->duplicate_count || run_reply_late_ms(row, api->self->wall_ms) >= RUN_LATE_MS ||
-           (!row->task_count && row->output_bytes > (limit_bytes ? limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT));
+           (!row->task_count && row->output_bytes > output_limit_bytes(api, row->job));
 }
 
 static void count_runs(struct api *api, struct answer *answer, int64_t after_ms)
@@ -280,6 +305,8 @@ static void count_page(struct api *api, struct answer *answer)
             fold_runs(api, answer, after_ms);
         count_runs(api, answer, after_ms);
         answer->at_ms = after_ms;
+        if (2 * answer->limit <= page_run_count(api, jobs_find(api->jobs, answer->job)))
+            answer->limit *= 2;
     }
     history_deinit(&answer->history);
     answer->counter->end_count = 0;
@@ -287,9 +314,28 @@ static void count_page(struct api *api, struct answer *answer)
         end_job(answer);
 }
 
+// Counts the successes that a seek has passed. If the nodes disagree, their records have to be merged
+// instead.
+static void count_passed(struct answer *answer)
+{
+    const struct history_seek *seek = &answer->seek;
+    answer->counter->may_seek = !seek->is_disputed;
+    if (seek->is_disputed)
+        return;
+    answer->counter->run_counts[LEDGER_OK] += seek->passed_count;
+    answer->counter->is_incomplete |= answer->unreachable_count > 0;
+    answer->at_ms = MIN_OF(answer->at_ms, seek->next_ms);
+    if (seek->passed_count > answer->limit)
+        answer->limit = PAGE_RUN_COUNT_MIN;
+    if (answer->at_ms < answer->since_ms)
+        end_job(answer);
+}
+
 void run_counter_on_rows(struct api *api, struct answer *answer)
 {
-    if (answer->counter->has_screened)
+    if (answer->is_seeking)
+        count_passed(answer);
+    else if (answer->counter->has_screened)
         count_page(api, answer);
     answer->counter->has_screened = true;
     answer->poll_ms = api->self->now_ms;

@@ -4,6 +4,9 @@
 // runs` would show. Retries, tasks, ranges and reruns therefore count as they do there. Other nodes are asked
 // only while they may hold records that this replica lacks (query/query_targets.h). A single disk query first
 // finds the jobs that have history in the period, so that idle jobs need none of their own.
+//
+// Between the pages, the store counts plain successes without reading their records
+// (proto/peer/run_filter.h).
 #ifndef NODE_CORE_API_RUN_COUNTER_H
 #define NODE_CORE_API_RUN_COUNTER_H
 

@@ -124,6 +124,13 @@ bool evidence_has_records(const struct jobs *jobs, const struct job *job, const 
            (job->evidence.replica_ms == 1 && is_before_job(jobs, job, from_ms));
 }
 
+bool evidence_is_delivering(const struct jobs *jobs, const struct node_id *node)
+{
+    struct contact_span span = contact_history_get(jobs->fleet, node);
+    span.is_silent = false; // as in evidence_has_records()
+    return span.is_alive && !has_delivered(&span, MAX_OF(jobs->fleet->contacts.awake_ms, span.since_ms));
+}
+
 bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const struct node_id *node)
 {
     const struct contact_span span = contact_history_get(jobs->fleet, node);

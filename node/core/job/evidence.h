@@ -98,6 +98,8 @@ enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *jo
                                    int64_t at_ms);
 // Like evidence_judge() with evidence_horizon_ms().
 enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns true if `node` is online, but may still hold records that the replicas of some job lack.
+bool evidence_is_delivering(const struct jobs *jobs, const struct node_id *node);
 // Returns true if this replica has the records of the job that the online `node` holds: anti-entropy has had
 // time to deliver them, or the job is younger than the contact. A takeover does not count, as it brings only
 // recent records.

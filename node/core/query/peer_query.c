@@ -31,6 +31,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+// A client's query for more runs than this reads the disk before it asks the peers, whose copies of the same
+// records then need no signature check.
+enum { PARALLEL_LIMIT_MAX = BOUND(64, 4) };
+
 static void drop_held(struct peer_query_incoming *incoming)
 {
     for (size_t i = 0; i < incoming->held_count; i++)
@@ -120,6 +124,7 @@ static struct message_query message_of(const struct effect_query *query)
                                     .since_ms = query->since_ms,
                                     .until_ms = query->until_ms,
                                     .limit = query->limit,
+                                    .filter = query->filter,
                                     .failed = query->failed};
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
@@ -169,13 +174,26 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     answer_begin_query(ingest->answers, answer);
     query->query = answer->query;
     answer->waiting = 1;
-    answer->unreachable_count = 0;
+    answer->is_seeking = query->filter.kind != RUN_FILTER_NONE;
+    if (!answer->search.filter.kind) // a search is incomplete if any of its queries was
+        answer->unreachable_count = 0;
     answer->live_count = 0;
     if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))
         add_live_runs(ingest, query->job, &answer->live, &answer->live_count);
     query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
     query_disk(ingest, query);
-    if (!answer->local)
+    if (query->kind == EFFECT_QUERY_RUNS && query->limit > PARALLEL_LIMIT_MAX && !answer->counter &&
+        !answer->on_done)
+        answer->deferred = base_copy(query, sizeof *query);
+    else if (!answer->local)
+        forward_query(ingest, answer, query);
+}
+
+void peer_query_disk_done(struct ingest *ingest, struct answer *answer)
+{
+    AUTO_FREE struct effect_query *query = answer->deferred;
+    answer->deferred = NULL;
+    if (query && !answer->local)
         forward_query(ingest, answer, query);
 }
 
@@ -361,6 +379,12 @@ static void reply_metrics(struct ingest *ingest, const struct node_id *to,
     node_metrics_page_deinit(&reply.metrics);
 }
 
+// Returns false if the requester is a worker, which gets nothing but the signed records of its own tasks.
+static bool is_shown_all(const struct ingest *ingest, const struct peer_query_incoming *incoming)
+{
+    return worker_rule_to(ingest->fleet, &incoming->from, MESSAGE_REPLY) == WORKER_ALLOWED;
+}
+
 // Starts the database query that a peer has requested. peer_query_row() and peer_query_rows_done() send the
 // results back to the peer.
 static void query_history(struct ingest *ingest, const struct node_id *from,
@@ -388,6 +412,8 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .limit = message->limit,
                                  .failed = message->failed,
                                  .wants_end = looks_for_runs(kind)};
+    if (is_shown_all(ingest, incoming))
+        query.filter = message->filter;
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     query_disk(ingest, &query);
@@ -457,12 +483,6 @@ static void hold_record(struct ingest *ingest, struct peer_query_incoming *incom
     incoming->last = row->record;
 }
 
-// Returns false if the requester is a worker, which gets nothing but the signed records of its own tasks.
-static bool is_shown_all(const struct ingest *ingest, const struct peer_query_incoming *incoming)
-{
-    return worker_rule_to(ingest->fleet, &incoming->from, MESSAGE_REPLY) == WORKER_ALLOWED;
-}
-
 // Buffers an event-log entry if this node wrote it.
 static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *incoming,
                            const struct event_log_entry *entry)
@@ -489,6 +509,8 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
         hold_log_entry(ingest, incoming, &row->is.log_entry);
     else if (row->kind != EVENT_ROW_LIST)
         hold_record(ingest, incoming, row);
+    else if (row->index == HISTORY_SEEK_ROW)
+        send_reply(ingest, incoming, &(struct message_reply){.counts = row->is.list});
     else if (is_shown_all(ingest, incoming))
         send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
     return true;

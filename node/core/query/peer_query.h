@@ -46,6 +46,8 @@ void peer_query_deinit(struct ingest *ingest);
 // that may know more (query/query_targets.h). Like the next functions, counts the replies to expect in
 // answer->waiting.
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query);
+// Call when the disk has answered, as the peers may be asked only then. The job name must still be valid.
+void peer_query_disk_done(struct ingest *ingest, struct answer *answer);
 // Like peer_query_fleet(), but leaves out the local disk, so there may be no reply to wait for.
 void peer_query_others(struct ingest *ingest, struct answer *answer, struct effect_query *query);
 // Asks the nodes that own the jobs for the latest result of answer->job, or of all jobs if none is given. If

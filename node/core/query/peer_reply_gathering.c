@@ -163,14 +163,32 @@ static void accept_offline(struct api *api, uint64_t query, const struct node_id
         answer_unreachable(answer, node->name);
 }
 
+// A large answer overflows the node's cache of verified records, and so remembers its own.
+static void accept_record(struct source *source, struct answer *answer, struct bytes envelope)
+{
+    struct self *self = source->api->self;
+    const uint64_t tag = verified_records_tag(&self->verified, envelope);
+    if (hash_index_get(&answer->verified, tag))
+        verified_records_add(&self->verified, envelope);
+    if (!ledger_receive_screen(source->api->ingest, source->from, envelope))
+        return;
+    if (ledger_receive_read(self, envelope, accept_row, source))
+        hash_index_put(&answer->verified, tag, 1);
+    else
+        self->rejected++;
+}
+
 // Applies a reply to a history or status query.
-static void apply_rows(struct api *api, const struct message_reply *reply, const struct node_id *from)
+static void apply_rows(struct api *api, struct answer *answer, const struct message_reply *reply,
+                       const struct node_id *from)
 {
     struct source source = {api, reply->number, from};
-    for (size_t i = 0; i < reply->envelopes.count; i++)
-        if (ledger_receive_screen(api->ingest, from, reply->envelopes.items[i]) &&
-            !ledger_receive_read(api->self, reply->envelopes.items[i], accept_row, &source))
-            api->self->rejected++;
+    // Records in reply to a seek mean that the node has ignored the filter. A worker has no say on counts.
+    if (answer->is_seeking && (reply->counts.size || reply->envelopes.count))
+        history_seek_merge(&answer->seek,
+                           answer->counter && is_limited(api, from) ? (struct bytes){0} : reply->counts);
+    for (size_t i = 0; !answer->is_seeking && i < reply->envelopes.count; i++)
+        accept_record(&source, answer, reply->envelopes.items[i]);
     if (reply->history_end.size && !is_limited(api, from))
         accept_row(&source, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = reply->history_end});
     for (size_t i = 0; i < reply->log_entry_count; i++)
@@ -207,7 +225,7 @@ static bool apply_reply(struct api *api, uint8_t type, const struct message_repl
             api_counts_received(api, answer, reply->counts);
         return reply->done;
     default:
-        apply_rows(api, reply, from);
+        apply_rows(api, answer, reply, from);
         return reply->done;
     }
 }

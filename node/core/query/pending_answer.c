@@ -17,6 +17,9 @@ static void answer_free(struct answer *answer)
 {
     history_deinit(&answer->history);
     history_page_free(answer->page);
+    hash_index_deinit(&answer->search.sent);
+    hash_index_deinit(&answer->verified);
+    free(answer->deferred);
     for (size_t i = 0; i < answer->line_count; i++) {
         free(answer->lines[i].what);
         free(answer->lines[i].job);
@@ -169,7 +172,9 @@ void answer_begin_query(struct answers *answers, struct answer *answer)
     answer->query = query_id_new(answers->self, QUERY_API);
     answer->asked_ms = answers->self->now_ms;
     answer->waiting = answer->targets.count = 0;
-    answer->targets.may_grow = false;
+    answer->targets.may_grow = answer->is_seeking = false;
+    answer->seek = (struct history_seek){0};
+    hash_index_deinit(&answer->verified);
 }
 
 void answer_remove_peer(struct answers *answers, size_t at)

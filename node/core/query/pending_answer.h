@@ -10,6 +10,7 @@
 #include "node/core/query/subscriptions.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/history_end.h"
+#include "node/ledger/history_seek.h"
 #include "node/ledger/output_chain.h"
 #include "proto/base/base.h"
 #include "proto/base/bytes.h"
@@ -17,6 +18,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/local/control_protocol.h"
+#include "proto/peer/run_filter.h"
 #include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
 
@@ -127,11 +129,19 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
     bool names_troubled;
     bool is_troubled, is_incomplete; // about the current job
     bool has_sent_progress;
+    bool may_seek;                 // the store counts the current job's regular runs
     struct history_page_end *ends; // owned, newest first; where the runs and ranges of the current page end
     size_t end_count, end_capacity;
     struct control_tally tally;
     uint64_t run_counts[LEDGER_OK + 1];
     const char *troubled[CONTROL_NAME_COUNT_MAX]; // point into `jobs`
+};
+
+struct answer_search {        // progress of a search of the whole history (api/api_search.c)
+    struct run_filter filter; // its kind is RUN_FILTER_NONE if the request is no search
+    struct hash_index sent;   // the runs that the client has got
+    uint32_t page_limit;      // of the latest page
+    int64_t page_ms;          // the period that it covered
 };
 
 #define ANSWER_NO_CLIENT UINT64_MAX
@@ -173,6 +183,13 @@ struct answer {
     uint64_t asked_ms;       // monotonic time at which the latest query began
     uint64_t deadline_ms;    // monotonic time at which the current stage ends, if it has a time limit
     struct answer_targets targets;
+    struct answer_search search;
+    bool is_seeking; // the latest query has a filter, and `seek` collects the replies
+    struct history_seek seek;
+    // For a large query: what the peers are asked once the disk has answered, and the tags of the records
+    // that need no signature check any more (state/verified_records.h)
+    struct effect_query *deferred; // owned
+    struct hash_index verified;
     // For a WAIT request: a record has arrived since the query began, and the earliest monotonic time of the
     // next query
     bool is_stale;

@@ -20,6 +20,7 @@ struct verified_records {
 
 // Derives the hash key from `secret`, which no other node may know. The cache must be zeroed.
 void verified_records_init(struct verified_records *cache, struct bytes secret);
+uint64_t verified_records_tag(const struct verified_records *cache, struct bytes envelope);
 // Adds an envelope that this node has verified, signed itself, or read from its own disk.
 void verified_records_add(struct verified_records *cache, struct bytes envelope);
 bool verified_records_has(const struct verified_records *cache, struct bytes envelope);

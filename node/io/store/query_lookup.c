@@ -6,6 +6,7 @@
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/prune_storage.h"
+#include "node/io/store/run_seek.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/backlog_row.h"
@@ -224,13 +225,19 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
     return count_work(set, statement, outcome);
 }
 
+struct listed {
+    struct series series;
+    int64_t result_ms; // last due time of the oldest result within it so far, or 0
+};
+
 // State of a scan over ledger items, newest first, that lists at most `limit` due times. An item that covers
 // several due times counts as one, and an item that overlaps a due time already listed is not counted again.
+// Only the separate results within a range are, so that a block of claims does not multiply the reply.
 struct walk {
     const struct effect_query *query;
     bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
     bool omits_siblings; // a task is listed without the other tasks of its run
-    struct series *open; // owned; listed due times that later items may still overlap
+    struct listed *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
     size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
 };
@@ -247,15 +254,15 @@ static struct series run_of(const struct series *item)
     return run;
 }
 
-static bool is_listed(struct walk *walk, const struct series *series)
+static struct listed *find_listed(struct walk *walk, const struct series *series)
 {
     for (size_t i = walk->open_count; i-- > 0;) {
-        if (series_overlap(&walk->open[i], series))
-            return true;
-        if (walk->open[i].first.due_ms > series->last_ms)
+        if (series_overlap(&walk->open[i].series, series))
+            return &walk->open[i];
+        if (walk->open[i].series.first.due_ms > series->last_ms)
             walk->open[i] = walk->open[--walk->open_count];
     }
-    return false;
+    return NULL;
 }
 
 static int64_t since_of(const struct effect_query *query)
@@ -277,7 +284,7 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
         outcome = is_ok(set, item, &ok);
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
         return outcome;
-    *APPEND(walk->open, walk->open_count, walk->open_capacity) = *series;
+    *APPEND(walk->open, walk->open_count, walk->open_capacity) = (struct listed){.series = *series};
     bool is_inside =
         series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
     return walk->sees_all && is_inside ? 0 : gather_series(set, walk->omits_siblings ? item : series);
@@ -290,7 +297,13 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
         struct series item;
         series_read(statement, &item);
         const struct series series = run_of(&item);
-        bool is_new = !is_listed(walk, &series);
+        struct listed *listed = find_listed(walk, &series);
+        const bool is_new = !listed;
+        if (listed && walk->sees_all && sqlite3_column_int(statement, 10) == ENVELOPE_RESULT) {
+            walk->listed_count +=
+                series.last_ms < listed->result_ms && walk->listed_count < walk->query->limit;
+            listed->result_ms = series.last_ms;
+        }
         if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX && !node_id_is_zero(&item.first.target))
             walk->listed_count = walk->query->limit;
         if (is_new)
@@ -305,29 +318,19 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
     }
     sqlite3_reset(statement);
     for (size_t i = 0; walk->sees_all && *ret_more && !outcome && i < walk->open_count; i++)
-        outcome = gather_series(set, &walk->open[i]);
+        outcome = gather_series(set, &walk->open[i].series);
     free(walk->open);
     return outcome;
 }
 
-#define OVERLAPPING  "last >= ?2 AND first <= ?3"
-#define NEWEST_FIRST " ORDER BY last DESC, first"
-
-// The index is ordered by last due time. These bounds keep a query for an old period from scanning all newer
-// items.
-#define ENDS_NEAR OVERLAPPING " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS
-#define ENDS_FAR                                                                                             \
-    OVERLAPPING " AND last - first > " SERIES_LONG_MS " AND last > MIN(?3, 1 << 62) + " SERIES_LONG_MS
-#define NEWEST_OF(which)                                                                                     \
-    "SELECT" SERIES_COLUMNS ", ledger, position FROM item WHERE " which ENDS_NEAR                            \
-    " UNION ALL SELECT" SERIES_COLUMNS                                                                       \
-    ", ledger, position FROM item INDEXED BY item_long WHERE " which ENDS_FAR NEWEST_FIRST
+#define NEWEST_OF(which) SERIES_NEWEST(SERIES_COLUMNS ", ledger, position, kind", which)
 
 static const char *newest_statement(const struct effect_query *query)
 {
     static const char failed[] =
         "SELECT" SERIES_COLUMNS
-        "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " OVERLAPPING NEWEST_FIRST;
+        "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD
+            SERIES_NEWEST_FIRST;
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
@@ -414,7 +417,7 @@ static int answer_run(struct result_set *set, const struct effect_query *query, 
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS SCHEMA_RUN_INDEX("item")
         SCHEMA_ANY_PARTITION("ledger") " AND " SCHEMA_PREFIX("run") " BETWEEN " SCHEMA_PREFIX(
-            "?1") " AND " SCHEMA_PREFIX("?2") " AND run >= ?1 AND run <= ?2" NEWEST_FIRST;
+            "?1") " AND " SCHEMA_PREFIX("?2") " AND run >= ?1 AND run <= ?2" SERIES_NEWEST_FIRST;
     struct search search = {.limit = query->limit + 1};
     if (!prefix_bounds(query->run_prefix, &search.low, &search.high))
         return 0;
@@ -494,12 +497,12 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
 {
     switch (query->kind) {
     case EFFECT_QUERY_RUNS:
-        return answer_runs(set, query, ret_more);
+        return query->filter.kind ? run_seek(set, query) : answer_runs(set, query, ret_more);
     case EFFECT_QUERY_RUN:
         return answer_run(set, query, ret_more);
     case EFFECT_QUERY_DUE:
         return gather(
-            set, "SELECT ledger, position FROM item WHERE job = ?1 AND " OVERLAPPING,
+            set, "SELECT ledger, position FROM item WHERE job = ?1 AND " SERIES_IN_PERIOD,
             SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
     case EFFECT_QUERY_SEGMENTS:
         return answer_segments(set, query, ret_more);

@@ -5,6 +5,7 @@
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/job_records.h"
+#include "node/io/store/run_seek.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/row_accessors.h"
@@ -18,7 +19,19 @@ struct item {
     uint64_t step_ms;
     enum ledger_status status;
     int64_t at_ms;
+    struct node_id node; // the executor, or zero
+    int64_t root_ms;
+    int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
+    uint64_t output_bytes;
 };
+
+static int64_t latest_start_ms(const struct ledger_result *result)
+{
+    int64_t started_ms = result->started_ms;
+    for (uint32_t i = 1; i < result->count; i++)
+        started_ms = MAX_OF(started_ms, ledger_result_started_ms(result, i) - (int64_t)(i * result->step_ms));
+    return started_ms;
+}
 
 static void item_of(const struct decoded_record *record, size_t index, struct item *ret_item)
 {
@@ -32,12 +45,19 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->run = row.is.claim.run;
         ret_item->count = row.is.claim.count;
         ret_item->step_ms = row.is.claim.step_ms;
+        ret_item->node = row.is.claim.executor;
+        ret_item->root_ms = row.is.claim.root.time_ms;
     } else if (row.kind == EVENT_ROW_RESULT) {
         ret_item->run = row.is.result.run;
         ret_item->count = row.is.result.count;
         ret_item->step_ms = row.is.result.step_ms;
+        ret_item->node = row.signer;
+        ret_item->root_ms = row.is.result.root.time_ms;
+        ret_item->started_ms = latest_start_ms(&row.is.result);
+        ret_item->output_bytes = row.is.result.output_bytes;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
+        ret_item->root_ms = row.is.skip.root.time_ms;
     }
 }
 
@@ -60,18 +80,20 @@ static int add_item(struct database *database, const struct decoded_record *reco
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-        ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+        ", node, root, late, output) VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, "
+        "?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20)";
     struct item item;
     item_of(record, index, &item);
     int outcome = assign_due_time(database, &item);
     if (outcome)
         return outcome;
-    outcome =
-        database_run(database, sql,
-                     SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(ledger), SQL_NUMBER(index),
-                                SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
-                                SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)),
-                                SQL_NUMBER(item.status), SQL_NUMBER(item.at_ms)));
+    outcome = database_run(
+        database, sql,
+        SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(ledger), SQL_NUMBER(index),
+                   SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
+                   SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)), SQL_NUMBER(item.status),
+                   SQL_NUMBER(item.at_ms), SQL_NUMBER(run_seek_node_tag(&item.node)),
+                   SQL_NUMBER(item.root_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes)));
     if (sqlite3_changes(database->connection))
         digests_forget(&database->digests, item.series.first.job);
     const bool settles_cause =

@@ -93,6 +93,9 @@ static const char *const STEPS[] = {
      " encoded BLOB NOT NULL, UNIQUE (job, lane, stamp, cause));"
      "CREATE INDEX backlog_cause ON backlog (cause);"
      "CREATE INDEX backlog_stamp ON backlog (job, stamp);"),
+    // What filters need to know of an item (run_seek.h). Older items have NULL, and may match any filter.
+    ("ALTER TABLE item ADD node INTEGER; ALTER TABLE item ADD root INTEGER;"
+     "ALTER TABLE item ADD late INTEGER; ALTER TABLE item ADD output INTEGER;"),
 };
 
 size_t schema_version(void)

@@ -43,6 +43,17 @@ struct series {
     "SELECT ledger, position, run FROM item WHERE" SERIES_IS "AND" SERIES_NEAR                               \
     "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
 
+// Selects `columns` of the items that overlap the period from ?2 to ?3, newest first. `which` is "" or a
+// condition that ends in AND. The bounds on `last` keep a query for an old period from scanning all newer
+// items.
+#define SERIES_IN_PERIOD    "last >= ?2 AND first <= ?3"
+#define SERIES_NEWEST_FIRST " ORDER BY last DESC, first"
+#define SERIES_NEWEST(columns, which)                                                                        \
+    "SELECT" columns " FROM item WHERE " which SERIES_IN_PERIOD                                              \
+    " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS " UNION ALL SELECT" columns                            \
+    " FROM item INDEXED BY item_long WHERE " which SERIES_IN_PERIOD " AND last - first > " SERIES_LONG_MS    \
+    " AND last > MIN(?3, 1 << 62) + " SERIES_LONG_MS SERIES_NEWEST_FIRST
+
 struct series series_of(const struct ledger_occurrence *occurrence, int64_t last_ms);
 // Reads a series from the first eight columns of the current row.
 void series_read(sqlite3_stmt *statement, struct series *ret_series);
