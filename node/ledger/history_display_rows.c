@@ -231,11 +231,15 @@ struct attempts_key history_run_key(const struct history_item *row)
 // Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
 static int compare_parent(const struct history_item *left, const struct history_item *right)
 {
-    const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
     int order = strcmp(left->job, right->job);
     if (!order)
         order = (left->incarnation > right->incarnation) - (left->incarnation < right->incarnation);
-    return order ? order : attempts_key_compare(&left_key, &right_key);
+    if (!order)
+        order = sorted_by_int64(&left->key.due_ms, &right->key.due_ms);
+    if (order)
+        return order;
+    const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
+    return attempts_key_compare(&left_key, &right_key);
 }
 
 // Groups tasks after their fan-out run, which sorts first because its target is zero.

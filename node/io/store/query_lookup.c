@@ -227,6 +227,7 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
 
 struct listed {
     struct series series;
+    uint64_t job_hash;
     int64_t result_ms; // last due time of the oldest result within it so far, or 0
 };
 
@@ -254,10 +255,16 @@ static struct series run_of(const struct series *item)
     return run;
 }
 
+static uint64_t hash_job(const struct series *series)
+{
+    return short_hash((const uint8_t[16]){0}, bytes_of_text(series->first.job));
+}
+
 static struct listed *find_listed(struct walk *walk, const struct series *series)
 {
+    const uint64_t job_hash = hash_job(series);
     for (size_t i = walk->open_count; i-- > 0;) {
-        if (series_overlap(&walk->open[i].series, series))
+        if (walk->open[i].job_hash == job_hash && series_overlap(&walk->open[i].series, series))
             return &walk->open[i];
         if (walk->open[i].series.first.due_ms > series->last_ms)
             walk->open[i] = walk->open[--walk->open_count];
@@ -284,7 +291,8 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
         outcome = is_ok(set, item, &ok);
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
         return outcome;
-    *APPEND(walk->open, walk->open_count, walk->open_capacity) = (struct listed){.series = *series};
+    *APPEND(walk->open, walk->open_count, walk->open_capacity) =
+        (struct listed){.series = *series, .job_hash = hash_job(series)};
     bool is_inside =
         series->first.due_ms >= since_of(walk->query) && series->last_ms <= until_of(walk->query);
     return walk->sees_all && is_inside ? 0 : gather_series(set, walk->omits_siblings ? item : series);

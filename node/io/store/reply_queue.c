@@ -42,7 +42,7 @@ void reply_queue_deinit(struct reply_queue *queue)
     close(queue->descriptor);
 }
 
-// Appends an entry. The eventfd counter is nonzero exactly while the queue is not empty.
+// Appends an entry. Rows wake the reader only in batches; the end of their query always follows.
 static void append(struct reply_queue *queue, struct reply_queue_entry *entry)
 {
     const uint64_t one = 1;
@@ -53,7 +53,12 @@ static void append(struct reply_queue *queue, struct reply_queue_entry *entry)
     queue->last = entry;
     queue->count++;
     queue->bytes += entry->size_bytes;
-    if (queue->count == 1 && write(queue->descriptor, &one, sizeof one) != (ssize_t)sizeof one)
+    const bool may_wait = entry->event.kind == EVENT_ROW && queue->count < REPLY_QUEUE_COUNT_MAX &&
+                          queue->bytes < REPLY_QUEUE_BYTES_MAX;
+    if (queue->is_signalled || may_wait)
+        return;
+    queue->is_signalled = true;
+    if (write(queue->descriptor, &one, sizeof one) != (ssize_t)sizeof one)
         abort();
 }
 
@@ -139,8 +144,10 @@ bool reply_queue_next(struct reply_queue *queue, struct event *ret_event)
         queue->bytes -= entry->size_bytes;
         if (!queue->first) {
             queue->last = NULL;
-            if (read(queue->descriptor, &counted, sizeof counted) != (ssize_t)sizeof counted)
+            if (queue->is_signalled &&
+                read(queue->descriptor, &counted, sizeof counted) != (ssize_t)sizeof counted)
                 abort();
+            queue->is_signalled = false;
         }
         // Wake the producer only when the queue is half empty, to avoid a wake-up per row.
         if (queue->count <= REPLY_QUEUE_COUNT_MAX / 2 && queue->bytes <= REPLY_QUEUE_BYTES_MAX / 2)

@@ -24,6 +24,7 @@ struct reply_queue {
     size_t count;
     size_t bytes;
     int descriptor;
+    bool is_signalled; // the eventfd counter is nonzero
     bool closing;
 };
 
