@@ -118,6 +118,9 @@ struct effect_query {
     struct run_id run; // if set for EFFECT_QUERY_RUN, a task is returned without the other tasks of its run
     struct hash cause;
     struct node_id target;
+    // For EFFECT_QUERY_RUNS: the sum of row_digest() over the rows that the requester has, or 0. If the
+    // result has the same, it is replaced by HISTORY_SAME (ledger/history_seek.h), as with an ETag in HTTP.
+    uint64_t known_digest;
     struct run_filter filter; // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms
     struct bytes ids; // record ids of HASH_SIZE bytes each, for EFFECT_QUERY_RECORDS and EFFECT_QUERY_MISSING
     uint32_t from;

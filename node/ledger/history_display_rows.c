@@ -190,6 +190,19 @@ void history_row(struct history *history, const struct event_row *row, const str
         apply_skip(history, row, holder);
 }
 
+void history_add_holder(struct history *history, const struct node_id *source, const struct node_id *like)
+{
+    const uint64_t known = bit_of(history, like), added = bit_of(history, source);
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_item *due = &history->items[i];
+        due->skip_holders |= due->skip_holders & known ? added : 0;
+        for (size_t k = 0; k < due->run_count; k++) {
+            due->runs[k].claim_holders |= due->runs[k].claim_holders & known ? added : 0;
+            due->runs[k].result_holders |= due->runs[k].result_holders & known ? added : 0;
+        }
+    }
+}
+
 // Returns the time under which the row is listed. For a run without a due time, this is when its first
 // attempt was first assigned to a node. The store indexes the run by that time, so it must not change when
 // the attempt is assigned again after a restart, takeover or dispatch.

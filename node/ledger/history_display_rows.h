@@ -79,6 +79,8 @@ struct history {
 void history_deinit(struct history *history);
 // Adds a claim, result or skip record that is stored on node `source`. Other kinds of rows are ignored.
 void history_row(struct history *history, const struct event_row *row, const struct node_id *source);
+// Notes that `source` stores every record that has been added from `like`.
+void history_add_holder(struct history *history, const struct node_id *source, const struct node_id *like);
 // Sorts the rows newest first, with the tasks of a fan-out run directly after that run.
 void history_sort(struct history *history);
 // Like history_sort(), but the runs are in no useful order.

@@ -5,6 +5,7 @@
 #include "proto/base/bytes.h"
 
 enum { HISTORY_SEEK_ROW = 1 }; // the `index` of a list row that holds such an answer
+#define HISTORY_SAME "="       // stands in such a row for the records that the requester has (`known_digest`)
 
 struct history_seek {
     int64_t next_ms;       // no later due time matches; 0 if none in the period does

@@ -70,6 +70,13 @@ struct occurrence_id row_upstream_id(const struct event_row *row, const struct l
     return occurrence_id_of_run(&run);
 }
 
+uint64_t row_digest(const struct hash *record, uint32_t index)
+{
+    uint8_t position[sizeof index];
+    bytes_store(index, position, sizeof position);
+    return short_hash(record->b, bytes_of(position, sizeof position));
+}
+
 bool row_is_summary(const struct event_row *row)
 {
     return row->kind == EVENT_ROW_RESULT && row->is.result.is_summary;

@@ -69,5 +69,7 @@ bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct
 // Fills in a ledger row of which only the envelope, its id and the index are set. Does not verify the
 // signature. The row points into `arena`. Returns false if the record is malformed.
 bool row_decode(struct arena *arena, struct event_row *row);
+// Hashes the item at `index` of a record. The sum over a set of items is the same on every node.
+uint64_t row_digest(const struct hash *record, uint32_t index);
 
 #endif

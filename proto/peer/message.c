@@ -529,16 +529,16 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
 
 // ---- queries and their replies ----
 
-static void optional_filter(struct wire *wire, struct run_filter *filter)
+static void optional_filter(struct wire *wire, struct message_query *query)
 {
     const struct bytes rest = wire->reader.rest;
-    const bool is_known =
-        rest.size >= 1 + NODE_ID_SIZE + 8 && rest.data[0] && rest.data[0] < RUN_FILTER_COUNT;
-    if (wire->out ? !filter->kind : !is_known)
+    const bool is_known = rest.size >= 1 + NODE_ID_SIZE + 8 + 8 && rest.data[0] < RUN_FILTER_COUNT;
+    if (wire->out ? !query->filter.kind && !query->known_digest : !is_known)
         return;
-    WIRE_NUMBER(wire, filter->kind, 1);
-    WIRE_BYTES(wire, filter->node.b);
-    WIRE_NUMBER(wire, filter->value, 8);
+    WIRE_NUMBER(wire, query->filter.kind, 1);
+    WIRE_BYTES(wire, query->filter.node.b);
+    WIRE_NUMBER(wire, query->filter.value, 8);
+    WIRE_NUMBER(wire, query->known_digest, 8);
 }
 
 static void history_query(struct wire *wire, struct message_query *query)
@@ -552,7 +552,7 @@ static void history_query(struct wire *wire, struct message_query *query)
     WIRE_NUMBER(wire, query->limit, 4);
     wire_bool(wire, &query->failed);
     if (query->type == MESSAGE_QUERY_RUNS)
-        optional_filter(wire, &query->filter);
+        optional_filter(wire, query);
 }
 
 static void counts_query(struct wire *wire, struct message_query *query)

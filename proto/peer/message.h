@@ -360,6 +360,7 @@ struct message_query {
     struct hash cause;
     uint32_t first_segment;
     int64_t since_ms, until_ms;
+    uint64_t known_digest;         // since 1.1
     struct run_filter filter;      // since 1.1; a node that does not know it sends records instead
     struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
     bool wants_jobs;               // in a METRICS query: also return the metrics of each job

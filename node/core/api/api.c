@@ -113,12 +113,14 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_backup_row(api, answer, row);
         return;
     }
+    if (answer && answer->deferred) { // the row is from the disk
+        hash_index_put(&answer->verified, verified_records_tag(&api->self->verified, row->envelope), 1);
+        answer->deferred->known_digest += row_digest(&row->record, row->index);
+    }
     // Ignore rows dated in the future. Each row is checked separately, because one record can hold both valid
     // rows and rows written while the clock was wrong.
     if (!answer || !matches_request(answer, row) || ledger_apply_is_from_future(api->ingest, row))
         return;
-    if (answer->deferred) // the row is from the disk
-        hash_index_put(&answer->verified, verified_records_tag(&api->self->verified, row->envelope), 1);
     if (answer->counter)
         run_counter_on_record(answer, row);
     if (signer_check(api->jobs, row) == SIGNER_REFUSED)

@@ -32,7 +32,7 @@
 #include <string.h>
 
 // A client's query for more runs than this reads the disk before it asks the peers, whose copies of the same
-// records then need no signature check.
+// records then need no signature check, or are not sent at all.
 enum { PARALLEL_LIMIT_MAX = BOUND(64, 4) };
 
 static void drop_held(struct peer_query_incoming *incoming)
@@ -125,6 +125,7 @@ static struct message_query message_of(const struct effect_query *query)
                                     .until_ms = query->until_ms,
                                     .limit = query->limit,
                                     .filter = query->filter,
+                                    .known_digest = query->known_digest,
                                     .failed = query->failed};
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
@@ -412,8 +413,10 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
                                  .limit = message->limit,
                                  .failed = message->failed,
                                  .wants_end = looks_for_runs(kind)};
-    if (is_shown_all(ingest, incoming))
+    if (is_shown_all(ingest, incoming)) {
         query.filter = message->filter;
+        query.known_digest = message->known_digest;
+    }
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     query_disk(ingest, &query);

@@ -11,6 +11,7 @@
 #include "node/core/query/query_window.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/ledger/history_page.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
@@ -178,6 +179,14 @@ static void accept_record(struct source *source, struct answer *answer, struct b
         self->rejected++;
 }
 
+// Counts the copies of a node whose reply would have equalled that of the local disk.
+static void accept_same(struct api *api, struct answer *answer, const struct node_id *from)
+{
+    history_add_holder(&answer->history, from, &api->self->id);
+    for (size_t i = 0; answer->page && i < HISTORY_PAGE_BUCKETS; i++)
+        history_add_holder(&answer->page->buckets[i].rows, from, &api->self->id);
+}
+
 // Applies a reply to a history or status query.
 static void apply_rows(struct api *api, struct answer *answer, const struct message_reply *reply,
                        const struct node_id *from)
@@ -187,6 +196,8 @@ static void apply_rows(struct api *api, struct answer *answer, const struct mess
     if (answer->is_seeking && (reply->counts.size || reply->envelopes.count))
         history_seek_merge(&answer->seek,
                            answer->counter && is_limited(api, from) ? (struct bytes){0} : reply->counts);
+    if (bytes_equal(reply->counts, bytes_of_text(HISTORY_SAME)))
+        accept_same(api, answer, from);
     for (size_t i = 0; !answer->is_seeking && i < reply->envelopes.count; i++)
         accept_record(&source, answer, reply->envelopes.items[i]);
     if (reply->history_end.size && !is_limited(api, from))

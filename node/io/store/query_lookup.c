@@ -10,6 +10,7 @@
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/backlog_row.h"
+#include "node/ledger/history_seek.h"
 #include "node/ledger/row_accessors.h"
 
 static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
@@ -347,7 +348,20 @@ static int answer_runs(struct result_set *set, const struct effect_query *query,
     sqlite3_stmt *statement = database_prepare(
         set->database, newest_statement(query),
         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
-    return walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
+    uint64_t digest = 0;
+    int outcome =
+        walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
+    if (!outcome && query->known_digest)
+        outcome = result_set_digest(set, &digest);
+    if (!outcome && digest && digest == query->known_digest) {
+        set->count = 0;
+        result_set_emit(set,
+                        &(struct event_row){.kind = EVENT_ROW_LIST,
+                                            .index = HISTORY_SEEK_ROW,
+                                            .is.list = bytes_of_text(HISTORY_SAME)},
+                        NULL);
+    }
+    return outcome;
 }
 
 // Collects the last success and the latest failures of a job. Only records with the query's target count,

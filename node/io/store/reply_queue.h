@@ -1,6 +1,7 @@
 // reply_queue.h - queue of replies from the store thread to the event loop. Each entry owns its memory.
 //
-// An eventfd is readable while the queue is not empty. Adding a row blocks when the loop falls behind, so a
+// An eventfd is readable once the queue is full or has an event other than a row, until it is empty.
+// Adding a row blocks when the loop falls behind, so a
 // large result is never in memory all at once. Write acknowledgements never block.
 #ifndef NODE_IO_STORE_REPLY_QUEUE_H
 #define NODE_IO_STORE_REPLY_QUEUE_H

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "node/ledger/row_accessors.h"
+
 static int compare_references(const void *a, const void *b)
 {
     const struct result_set_reference *left = a, *right = b;
@@ -16,6 +18,26 @@ int result_set_gather(struct result_set *set, sqlite3_stmt *statement)
     while (database_next(set->database, statement, &outcome))
         *APPEND(set->references, set->count, set->capacity) = (struct result_set_reference){
             .ledger = sqlite3_column_int64(statement, 0), .position = sqlite3_column_int64(statement, 1)};
+    return outcome;
+}
+
+int result_set_digest(struct result_set *set, uint64_t *digest)
+{
+    int outcome = 0;
+    if (set->count)
+        qsort(set->references, set->count, sizeof *set->references, compare_references);
+    for (size_t i = 0; i < set->count && !outcome; i++) {
+        const struct result_set_reference *item = &set->references[i];
+        struct hash id;
+        if (i && compare_references(item, item - 1) == 0)
+            continue;
+        sqlite3_stmt *statement = database_prepare(set->database, "SELECT id FROM ledger WHERE row = ?1",
+                                                   SQL_VALUES(SQL_NUMBER(item->ledger)));
+        if (database_next(set->database, statement, &outcome) &&
+            database_column_id(statement, 0, id.b, sizeof id.b))
+            *digest += row_digest(&id, (uint32_t)item->position);
+        sqlite3_reset(statement);
+    }
     return outcome;
 }
 

@@ -30,6 +30,8 @@ struct result_set {
 
 // Runs a statement and collects the references in its first two columns (ledger, position).
 int result_set_gather(struct result_set *set, sqlite3_stmt *statement) WARN_UNUSED;
+// Adds the row_digest() of each collected item to `*digest`, without decoding any. Sorts the items.
+int result_set_digest(struct result_set *set, uint64_t *digest) WARN_UNUSED;
 void result_set_emit(struct result_set *set, const struct event_row *row, struct decoded_record *record);
 // If `outcome` is 0, emits each collected item once, decoding each record once. Always frees the references.
 // Returns the final outcome.

@@ -47,7 +47,7 @@ struct series {
 // condition that ends in AND. The bounds on `last` keep a query for an old period from scanning all newer
 // items.
 #define SERIES_IN_PERIOD    "last >= ?2 AND first <= ?3"
-#define SERIES_NEWEST_FIRST " ORDER BY last DESC, first"
+#define SERIES_NEWEST_FIRST " ORDER BY last DESC, first, job"
 #define SERIES_NEWEST(columns, which)                                                                        \
     "SELECT" columns " FROM item WHERE " which SERIES_IN_PERIOD                                              \
     " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS " UNION ALL SELECT" columns                            \

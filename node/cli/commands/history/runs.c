@@ -341,8 +341,8 @@ static int show(const struct command_line *line, struct client *client, struct c
         print_notice("nothing has run: %s", reason_text(list->problem).text);
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"
-                                   : request->duplicates ? "ran twice recently"
-                                   : request->node       ? "ran on that node recently"
+                                   : request->duplicates ? "ran twice"
+                                   : request->node       ? "ran on that node"
                                                          : "has been due yet");
     return client_end(client);
 }
