@@ -1,6 +1,7 @@
 #include "node/core/alerts/alert_policy.h"
 
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/backoff.h"
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
 
@@ -22,6 +23,8 @@ enum { // byte offsets within an encoded alert
 };
 _Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
                "an encoded alert must fill a cause hash exactly");
+
+static const struct backoff RETRY = {ALERT_RETRY_MS, ALERT_RETRY_MS_MAX};
 
 struct node_id alert_subject(const char *job, uint64_t incarnation)
 {
@@ -137,7 +140,7 @@ bool alert_is_pending(const struct alert_history *history)
 
 static bool has_to_wait(const struct alert_history *history, int64_t wall_ms)
 {
-    int64_t retry_ms = MIN_OF((int64_t)ALERT_RETRY_MS << history->last.tries, (int64_t)ALERT_RETRY_MS_MAX);
+    int64_t retry_ms = (int64_t)backoff_after_ms(&RETRY, history->last.tries);
     if (!history->last.kind || history->delivery == ALERT_DELIVERED)
         return false;
     return wall_ms - history->last.at_ms <

@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
@@ -14,6 +15,8 @@
 
 // The interval between reviews doubles from the first value to the second while nothing changes
 enum { REVIEW_MS_MIN = 2000, REVIEW_MS_MAX = 300 * 1000 };
+
+static const struct backoff REVIEW = {REVIEW_MS_MIN, REVIEW_MS_MAX};
 
 static struct open_occurrences *get_list(struct job *job)
 {
@@ -312,8 +315,7 @@ bool open_begin_review(struct jobs *jobs, struct job *job)
     struct open_occurrences *open = job->open;
     if (!open || jobs->self->now_ms < open->review_ms)
         return false;
-    open->interval_ms =
-        MIN_OF(MAX_OF(2 * open->interval_ms, (uint64_t)REVIEW_MS_MIN), (uint64_t)REVIEW_MS_MAX);
+    open->interval_ms = backoff_next_ms(&REVIEW, open->interval_ms);
     open->review_ms = jobs->self->now_ms + open->interval_ms;
     open->is_waiting = false;
     if (open->next >= open->count)

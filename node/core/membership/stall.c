@@ -4,6 +4,9 @@
 #include "gossip/members.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "proto/base/backoff.h"
+
+static const struct backoff HOLD = {STALL_HOLD_MS, STALL_HOLD_MS_MAX};
 
 void stall_update(struct fleet *fleet, enum member_stall symptom)
 {
@@ -12,7 +15,7 @@ void stall_update(struct fleet *fleet, enum member_stall symptom)
     const enum member_stall before = stall->state;
     if (symptom && !before) {
         bool is_relapse = stall->hold_ms && now_ms - stall->recovered_ms < STALL_HOLD_MS_MAX;
-        stall->hold_ms = is_relapse ? MIN_OF(2 * stall->hold_ms, (uint64_t)STALL_HOLD_MS_MAX) : STALL_HOLD_MS;
+        stall->hold_ms = backoff_next_ms(&HOLD, is_relapse ? stall->hold_ms : 0);
     }
     if (symptom) {
         stall->state = symptom;

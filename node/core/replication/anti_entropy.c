@@ -8,11 +8,14 @@
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "proto/base/backoff.h"
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static const struct backoff RETRY = {ANTI_ENTROPY_RETRY_MS, ANTI_ENTROPY_RETRY_MS_MAX};
 
 // --- comparing one batch of jobs with their replicas ---
 
@@ -86,7 +89,7 @@ static void end_walk(struct ledger *ledger)
         return;
     state->is_wanted = true;
     state->start_ms = ledger->self->now_ms + state->retry_ms;
-    state->retry_ms = MIN_OF(2 * state->retry_ms, (uint64_t)ANTI_ENTROPY_RETRY_MS_MAX);
+    state->retry_ms = backoff_next_ms(&RETRY, state->retry_ms);
 }
 
 static bool is_answered(const struct anti_entropy_peer *peer)

@@ -11,12 +11,15 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+static const struct backoff RESEND = {REPLICATION_RETRY_MS, REPLICATION_RETRY_MS_MAX};
 
 static void item_free(struct replication_item *item)
 {
@@ -163,8 +166,7 @@ static void send_item(struct ledger *ledger, struct replication_item *item)
     }
     item->sent_ms = ledger->self->now_ms;
     if (is_sent)
-        item->retry_ms =
-            is_first ? REPLICATION_RETRY_MS : MIN_OF(2 * item->retry_ms, (uint64_t)REPLICATION_RETRY_MS_MAX);
+        item->retry_ms = backoff_next_ms(&RESEND, is_first ? 0 : item->retry_ms);
 }
 
 // Queues a record and sends it. Takes ownership of item->holders.

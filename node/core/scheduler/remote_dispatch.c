@@ -15,11 +15,14 @@
 #include "node/core/transport/paths.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+static const struct backoff RESEND = {REMOTE_DISPATCH_RESEND_MS, REMOTE_DISPATCH_RESEND_MS_MAX};
 
 void remote_dispatch_deinit(struct remote_dispatch *remote)
 {
@@ -306,8 +309,7 @@ static bool send_dispatch(struct schedule *schedule, struct remote_dispatch_item
     attempt->unsent = (struct ledger_epoch){0};
     remote_dispatch_send_message(schedule, job, item,
                                  attempt->is_cancelled ? MESSAGE_DISPATCH_CANCEL : MESSAGE_DISPATCH_START);
-    uint64_t resend_ms = (uint64_t)REMOTE_DISPATCH_RESEND_MS << MIN_OF(item->tries, 16U);
-    item->next_ms = schedule->self->now_ms + MIN_OF(resend_ms, (uint64_t)REMOTE_DISPATCH_RESEND_MS_MAX);
+    item->next_ms = schedule->self->now_ms + backoff_after_ms(&RESEND, item->tries);
     item->tries++;
     return true;
 }

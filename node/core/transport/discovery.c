@@ -9,8 +9,11 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/net.h"
+#include "proto/base/backoff.h"
 
 #include <string.h>
+
+static const struct backoff BEACON = {DISCOVERY_WAIT_MS_MIN, DISCOVERY_WAIT_MS_MAX};
 
 // Returns true if no peer answers although the directory lists some that have not left or been expelled.
 static bool is_alone(const struct net *net)
@@ -172,7 +175,7 @@ void discovery_tick(struct net *net)
         if (is_isolated)
             try_old_addresses(net);
         discovery->due_ms = net->self->now_ms + discovery->wait_ms;
-        discovery->wait_ms = MIN_OF(2 * discovery->wait_ms, (uint64_t)DISCOVERY_WAIT_MS_MAX);
+        discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
         return;
     }
     bool is_complete = !has_missing_peer(net);

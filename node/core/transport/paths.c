@@ -10,12 +10,15 @@
 #include "node/core/transport/net.h"
 #include "node/core/transport/relayed_links.h"
 #include "node/core/transport/socket_budget.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 enum { ROUND_DIAL, ROUND_DIAL_BACK, ROUND_RELAY }; // the round in which each way starts at the latest
+
+static const struct backoff REDIAL = {PATHS_REDIAL_MS, PATHS_REDIAL_MS_MAX};
 
 static void clear_queue(struct path *path)
 {
@@ -310,8 +313,7 @@ static void redial(struct net *net, struct path *path)
         return;
     if (links_dial_count(net) >= PATHS_REDIAL_COUNT_MAX)
         return;
-    path->redial_delay_ms =
-        MIN_OF(MAX_OF(2 * path->redial_delay_ms, (uint64_t)PATHS_REDIAL_MS), (uint64_t)PATHS_REDIAL_MS_MAX);
+    path->redial_delay_ms = backoff_next_ms(&REDIAL, path->redial_delay_ms);
     path->redial_ms = net->self->now_ms + path->redial_delay_ms;
     dial(net, path);
 }

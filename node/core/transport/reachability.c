@@ -9,8 +9,11 @@
 #include "node/core/transport/net.h"
 #include "node/core/transport/relayed_links.h"
 #include "node/core/transport/socket_budget.h"
+#include "proto/base/backoff.h"
 
 #include <stdlib.h>
+
+static const struct backoff RETEST = {REACHABILITY_RETRY_MS, REACHABILITY_RETRY_MS_MAX};
 
 static void send_signal(struct net *net, const struct node_id *to, enum message_path_kind kind)
 {
@@ -88,8 +91,7 @@ void reachability_on_result(struct net *net, const struct node_id *from, bool ha
     state->is_awaited = false;
     state->is_dialable = has_passed;
     state->dialed_ms = net->self->now_ms;
-    state->delay_ms = has_passed ? 0 : MIN_OF(2 * state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS_MAX);
-    state->delay_ms = MAX_OF(state->delay_ms, (uint64_t)REACHABILITY_RETRY_MS);
+    state->delay_ms = backoff_next_ms(&RETEST, has_passed ? 0 : state->delay_ms);
     if (!has_passed && fleet_pace(net->fleet, from) != PROFILE_LAN && net->fleet->is_outbound_only)
         state->delay_ms = REACHABILITY_SLOW_RETRY_MS;
     state->test_ms = net->self->now_ms + state->delay_ms;

@@ -15,6 +15,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "proto/base/backoff.h"
 #include "proto/base/text.h"
 
 #if defined(__has_feature)
@@ -33,6 +34,8 @@ static const bool ALLOWED[4][4] = {
     [CHILD_UP] = {[CHILD_ENDING] = true},
     [CHILD_ENDING] = {[CHILD_DOWN] = true},
 };
+
+static const struct backoff RESTART = {CHILD_RETRY_MS_MIN, CHILD_RETRY_MS_MAX};
 
 static void set_state(struct child *child, enum child_state state)
 {
@@ -163,7 +166,7 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
     child->pid = 0;
     child->exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     child->retry_at_ms = now_ms + child->retry_ms;
-    child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
+    child->retry_ms = backoff_next_ms(&RESTART, child->retry_ms);
 }
 
 enum { PLACED_COUNT = CHILD_RECOVERY_FD - CHILD_RUNNER_FD + 1 };
@@ -339,7 +342,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
         return true;
     process_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
     child->retry_at_ms = now_ms + child->retry_ms;
-    child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
+    child->retry_ms = backoff_next_ms(&RESTART, child->retry_ms);
     return false;
 }
 

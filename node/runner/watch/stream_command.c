@@ -12,6 +12,7 @@
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/output_forwarder.h"
+#include "proto/base/backoff.h"
 
 enum {
     START_MS = 10 * 1000, // a command that has not reached exec after this long is killed
@@ -23,6 +24,8 @@ enum {
     TICK_SIZE_MAX =
         1024 * 1024, // bytes per pipe and tick, so that endless output cannot keep the runner busy
 };
+
+static const struct backoff RESTART = {1000, DELAY_MS_MAX};
 
 void stream_command_init(struct stream_command *command, const char *job, int ready)
 {
@@ -193,7 +196,7 @@ static void record_end(struct stream_command *command, struct reason ending)
     if (command->forwarder)
         output_forwarder_end(command->forwarder);
     if (!command->kill_ms) {
-        const unsigned delay_ms = MIN_OF(1000U << MIN_OF(command->exit_count, 5U), (unsigned)DELAY_MS_MAX);
+        const unsigned delay_ms = (unsigned)backoff_after_ms(&RESTART, command->exit_count);
         command->exit_count++;
         command->restart_ms = clock_now_ms() + delay_ms;
         process_log(EFFECT_INFO, "stream of %s ended (%s); restarting it in %u s", command->job,

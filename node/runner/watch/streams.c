@@ -10,6 +10,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
 enum {
@@ -24,6 +25,8 @@ enum {
 struct count_file {
     char name[sizeof "stream-" + 2 * HASH_SIZE];
 };
+
+static const struct backoff REOFFER = {250, 64000};
 
 static struct count_file count_file_of(const struct streams_item *item)
 {
@@ -219,7 +222,7 @@ void streams_settle(struct streams *streams, const struct hash *token, bool is_h
             SORTED_REMOVE(item->open, item->open_count, (size_t)(line - item->open));
         } else if (line) {
             clock_entropy(line->token.b, sizeof line->token.b);
-            item->offer_ms = now_ms + (UINT64_C(250) << MIN_OF(item->return_count, 8U));
+            item->offer_ms = now_ms + backoff_after_ms(&REOFFER, item->return_count);
             item->return_count++;
         }
     }

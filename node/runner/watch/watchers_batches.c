@@ -8,6 +8,9 @@
 #include <sys/epoll.h>
 
 #include "node/os/clock.h"
+#include "proto/base/backoff.h"
+
+static const struct backoff REOFFER = {1000, WATCHERS_RETURN_MS_MAX};
 
 void watchers_print_name(const char *name, char out[WATCHERS_NAME_SIZE])
 {
@@ -248,6 +251,5 @@ void watchers_settle(struct watchers *watchers, const struct hash *token, bool i
                                        (batch->progress == FRAME_BATCH_STARTED && batch->is_inherited));
     item->write_error = watch_state_settle(&item->state, batch, is_returned);
     if (is_returned && item->returns++) // 4 s after the second return in a row, then 16 s, and so on
-        item->returned_ms = now_ms + MIN_OF(UINT64_C(1000) << 2 * MIN_OF(item->returns - 1, 10u),
-                                            (uint64_t)WATCHERS_RETURN_MS_MAX);
+        item->returned_ms = now_ms + backoff_after_ms(&REOFFER, 2ULL * (item->returns - 1));
 }

@@ -17,6 +17,7 @@
 #include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/watch/watch_report_format.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
 // A new trigger runs for files that came after its definition was signed, but at most this long before the
@@ -33,6 +34,8 @@ struct watchers_start {
     int output;                    // owned; read end of the watcher's pipe
     uint64_t started_ms;
 };
+
+static const struct backoff RESTART = {WATCHERS_RETRY_MS_MIN, WATCHERS_RETRY_MS_MAX};
 
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child)
 {
@@ -330,8 +333,7 @@ void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms)
         item->pid = 0;
         stop_watcher(item);
         item->deaths = now_ms - item->started_ms >= WATCHERS_STABLE_MS ? 1 : item->deaths + 1;
-        uint64_t wait_ms = (uint64_t)WATCHERS_RETRY_MS_MIN << MIN_OF(item->deaths, 9u);
-        item->retry_ms = now_ms + MIN_OF(wait_ms, (uint64_t)WATCHERS_RETRY_MS_MAX);
+        item->retry_ms = now_ms + backoff_after_ms(&RESTART, item->deaths);
         if (item->deaths > 1)
             set_problem(item, reason_make(REASON_WATCH_DIED, item->state.path).packed);
     }

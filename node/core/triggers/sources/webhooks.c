@@ -6,6 +6,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
@@ -49,6 +50,8 @@ const struct webhook_response webhook_responses[] = {
                              "the gateway cannot store events now; see `katydid status`, and try again with "
                              "the same delivery id"},
 };
+
+static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
 
 void webhooks_deinit(struct webhooks *webhooks)
 {
@@ -94,7 +97,7 @@ static bool log_refusals(struct trigger_sources *sources, struct webhook *webhoo
                             explain_refusals(sources, i, each->unlogged_count).packed);
             each->unlogged_count = 0;
             each->log_ms = self->now_ms + each->interval_ms;
-            each->interval_ms = MIN_OF(2 * each->interval_ms, (uint64_t)LOG_INTERVAL_MS_MAX);
+            each->interval_ms = backoff_next_ms(&LOG_INTERVAL, each->interval_ms);
         }
         has_more |= each->unlogged_count > 0;
     }
