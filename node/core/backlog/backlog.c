@@ -41,7 +41,7 @@ static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *
     if (lane)
         return lane;
     lane = APPEND(backlog->lanes, backlog->lane_count, backlog->lane_capacity);
-    *lane = (struct backlog_lane){.id = id, .edge = *row, .wait = REASON_WAITS_FOR_TURN};
+    *lane = (struct backlog_lane){.id = id, .edge = *row, .wait = REASON_WAITS_FOR_TURN, .budget = SIZE_MAX};
     lane->edge.expired = "";
     lane->edge.proof = (struct bytes){0};
     return lane;
@@ -271,11 +271,24 @@ void backlog_rewind(struct backlogs *backlogs, struct job *job)
     backlog_wake(backlogs, job, 0);
 }
 
-bool backlog_is_rewinding(const struct job *job)
+bool backlog_has_undecided(const struct job *job, int64_t at_ms)
 {
-    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++)
-        if (job->backlog->lanes[i].is_rewound)
+    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
+        const struct backlog_lane *lane = &job->backlog->lanes[i];
+        if (lane->is_rewound || (lane->wait == REASON_WAITS_FOR_RECORDS && lane->count &&
+                                 stamp_wall_ms(lane->head[0].row.stamp) < at_ms))
             return true;
+    }
+    return false;
+}
+
+bool backlog_has_schedule(const struct job *job, uint64_t schedule_version)
+{
+    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
+        const struct backlog_lane *lane = &job->backlog->lanes[i];
+        if (lane->edge.key.schedule_version == schedule_version && lane->count + lane->tail_count > 0)
+            return true;
+    }
     return false;
 }
 
@@ -288,7 +301,7 @@ static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlo
     if (lane->count > kept_count)
         spill(backlogs, lane, kept_count);
     for (size_t i = 0; i < lane->count; i++)
-        if (lane->head[i].row.proof.size &&
+        if ((lane->head[i].row.proof.size || lane->wait == REASON_WAITS_FOR_TURN) &&
             backlogs->jobs->self->now_ms >= lane->head[i].added_ms + BACKLOG_STORE_MS)
             store(backlogs, &lane->head[i]);
     if (lane->tail_count && (!lane->count || needs_count) && backlog_is_responsible(job))

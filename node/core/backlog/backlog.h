@@ -8,8 +8,8 @@
 //
 // The backlog is local and is derived from signed records. Most causes are known to every node, so only the
 // node that decides on the job's runs lists them, and its successor lists them again (triggers/triggers.h). A
-// row with a proof cannot be derived again. The job's replicas list it too, and each writes it once it has
-// waited for BACKLOG_STORE_MS.
+// row with a proof cannot be derived again. The job's replicas list it too. Such a row, and any that waits
+// for its turn, is written after BACKLOG_STORE_MS.
 #ifndef NODE_CORE_BACKLOG_BACKLOG_H
 #define NODE_CORE_BACKLOG_BACKLOG_H
 
@@ -30,6 +30,7 @@ struct backlog_item {
     struct buffer encoded;  // owned
     uint64_t added_ms;      // monotonic time
     bool is_stored;
+    bool was_in_line; // it has waited behind another row before its expiry
 };
 
 struct backlog_lane {
@@ -72,9 +73,11 @@ void backlog_wake(struct backlogs *backlogs, struct job *job, uint64_t delay_ms)
 // Reads the rows again that were set aside. Call when this node takes the job over, or learns more about its
 // runs.
 void backlog_rewind(struct backlogs *backlogs, struct job *job);
-// Returns true until the first page has arrived after that. It may hold the proofs of runs that are claimed
-// already.
-bool backlog_is_rewinding(const struct job *job);
+// Returns true if a row from before the Unix time `at_ms` may be held up by the disk or by records in
+// transit. Later runs wait for that. The first page after a rewind may also hold the proofs of claimed runs.
+bool backlog_has_undecided(const struct job *job, int64_t at_ms);
+// Returns true if rows of that version of the job's schedule are waiting.
+bool backlog_has_schedule(const struct job *job, uint64_t schedule_version);
 
 // --- for backlog_admission.c ---
 

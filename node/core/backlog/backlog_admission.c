@@ -118,10 +118,12 @@ static int64_t deadline_ms(const struct pass *pass, const struct backlog_row *ro
                : row->expires_ms;
 }
 
-static bool has_expired(const struct pass *pass, const struct backlog_row *row, enum reason_code wait)
+static bool has_expired(const struct pass *pass, const struct backlog_item *item, enum reason_code wait)
 {
+    const struct backlog_row *row = &item->row;
     const int64_t at_ms = pass->schedule->self->wall_ms + (wait && pass->state ? EXPIRING_MS : 0);
-    return at_ms > row->expires_ms && (wait == REASON_WAITS_FOR_RATE || at_ms > deadline_ms(pass, row));
+    return at_ms > row->expires_ms && (wait == REASON_WAITS_FOR_RATE ||
+                                       at_ms > (item->was_in_line ? row->last_ms : deadline_ms(pass, row)));
 }
 
 // Returns true if a node whose records we lack may have run it (job/evidence.h), and has the fleet asked
@@ -131,6 +133,11 @@ static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
     const int64_t at_ms = stamp_wall_ms(row->stamp);
     return at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job) &&
            open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
+}
+
+static bool is_only_node(const struct self *self)
+{
+    return !directory_next(&self->directory, directory_next(&self->directory, NULL));
 }
 
 // Returns true if records may be on their way that settle the row: a cancellation in a table sync, or the
@@ -143,7 +150,7 @@ static bool awaits_records(const struct pass *pass, const struct backlog_item *i
         return sync_may_concern(pass->schedule->net, stamp_wall_ms(row->stamp), item->added_ms);
     if (!pass->state && self->wall_ms > row->last_ms && self->wall_ms < row->last_ms + EXPIRING_MS)
         return true; // another node may have claimed it at the last moment
-    if (self->wall_ms <= row->expires_ms || pass->job->spec.is_per_node)
+    if (self->wall_ms <= row->expires_ms || pass->job->spec.is_per_node || is_only_node(self))
         return false;
     return catch_up_is_running(pass->schedule->ledger) ||
            (row->last_ms > row->expires_ms &&
@@ -205,14 +212,16 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
         return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     if (!source->is_local && awaits_records(pass, item))
         return waits(REASON_WAITS_FOR_RECORDS);
-    if (row->proof.size && item->is_stored && low_water_covers(schedule->jobs, job, at_ms))
+    // The record of a run stays for as long as its event or request is valid.
+    if ((row->proof.size || schedule->self->wall_ms > row->last_ms) && item->is_stored &&
+        low_water_covers(schedule->jobs, job, at_ms))
         return close_row(pass, row, LEDGER_SKIPPED,
                          reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
 
     const enum reason_code wait = ahead ? ahead : why_waiting(pass, row);
     if (wait == REASON_WAITS_FOR_RATE && !pass->state)
         return close_row(pass, row, LEDGER_MISSED, REASON_CONST(TRIGGERS_EDITED));
-    if (has_expired(pass, row, wait))
+    if (has_expired(pass, item, wait))
         return expire(pass, row, wait);
     if (wait)
         return waits(wait);
@@ -233,7 +242,7 @@ static size_t rate_budget(const struct pass *pass, const struct definition *defi
                                                  pass->schedule->self->wall_ms - CAUSE_HOUR_MS));
 }
 
-// A lane of a replaced schedule keeps the budget that it had.
+// A lane of a replaced schedule keeps the budget that it had, or gets that of one hour after a restart.
 static struct pass begin_pass(struct schedule *schedule, struct job *job, struct backlog_lane *lane)
 {
     const struct attempts_key *key = &lane->edge.key;
@@ -243,6 +252,8 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
     else if (backlog_is_responsible(job) && key->schedule_version == job->spec.schedule_version &&
              key->trigger < job->trigger_count)
         pass.state = &job->triggers[key->trigger];
+    else if (job->row && jobs_definition(schedule->jobs, job)->rate)
+        lane->budget = MIN_OF(lane->budget, (size_t)jobs_definition(schedule->jobs, job)->rate);
     if (!pass.state)
         return pass;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
@@ -262,7 +273,8 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
         backlog_set_tail_aside(lane);
     // Behind a row that waits, only those need a look that are about to expire.
     for (size_t at = 0, count = backlog_count_ready(lane); count > 0; count--) {
-        const struct backlog_item *item = &lane->head[at];
+        struct backlog_item *item = &lane->head[at];
+        item->was_in_line |= wait == REASON_WAITS_FOR_RECORDS && wall_ms <= item->row.expires_ms;
         const bool is_stuck =
             wait && wall_ms < (wait == REASON_WAITS_FOR_TURN ? item->row.last_ms : item->row.expires_ms) -
                                   EXPIRING_MS;
@@ -289,14 +301,14 @@ static void admit(void *context, struct timeout *timer)
     struct schedule *schedule = context;
     struct backlog *backlog = CONTAINER_OF(timer, struct backlog, timer);
     struct job *job = backlog->job;
-    const bool was_rewinding = backlog_is_rewinding(job);
+    const bool was_undecided = backlog_has_undecided(job, INT64_MAX);
     JOBS_WORK_ON(schedule->jobs, job);
     for (size_t i = 0; i < backlog->lane_count; i++)
         if (!backlog->lanes[i].query)
             admit_lane(schedule, job, &backlog->lanes[i]);
     backlog_flush(&schedule->backlogs, job);
     jobs_wake(schedule->jobs, job);
-    if (was_rewinding)
+    if (was_undecided)
         schedule_job(schedule, job);
 }
 
@@ -304,6 +316,14 @@ void backlog_admission_init(struct schedule *schedule, const struct backlog_sour
 {
     schedule->backlogs = (struct backlogs){.jobs = schedule->jobs, .admit = admit, .context = schedule};
     schedule->backlog_sources = sources;
+}
+
+// Returns true if the rows wait for their turn, or did so before a restart.
+static bool is_in_line(const struct backlog_lane *lane)
+{
+    if (lane->wait == REASON_WAITS_FOR_RECORDS || lane->wait == REASON_WAITS_FOR_NODE)
+        return lane->has_set_aside || !lane->count || lane->head[0].is_stored;
+    return lane->wait == REASON_WAITS_FOR_TURN;
 }
 
 void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_deleted, bool may_continue)
@@ -316,7 +336,7 @@ void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_de
     for (size_t i = 0; i < job->backlog->lane_count; i++) {
         struct backlog_lane *lane = &job->backlog->lanes[i];
         const bool is_current = lane->edge.key.schedule_version == job->spec.schedule_version;
-        if (may_continue && (!is_current || lane->wait == REASON_WAITS_FOR_TURN))
+        if (may_continue && (!is_current || is_in_line(lane)))
             continue;
         if (is_current && source_of(schedule, &lane->edge)->is_paced && lane->count + lane->tail_count > 0) {
             struct skip_range *range = &ranges[lane->edge.key.trigger];

@@ -1,4 +1,6 @@
 #include "node/core/ingest/retired_causes.h"
+#include "node/core/backlog/backlog.h"
+#include "node/core/membership/fleet_membership.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
@@ -50,6 +52,23 @@ static bool is_in_memory(const struct ingest *ingest, const struct retired_item 
 {
     const struct job *job = jobs_find(ingest->jobs, item->job);
     return job && job->incarnation == item->incarnation && attempts_find(&job->attempts, key);
+}
+
+bool retired_causes_may_be_waiting(const struct ingest *ingest, const struct retired_item *item)
+{
+    const struct job *job = jobs_find(ingest->jobs, item->job);
+    if (!job || !job->row || job->incarnation != item->incarnation)
+        return false;
+    for (size_t i = 0;
+         !item->is_per_node && job->ownership.role != OWNER_STATE_OWNER && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && attempts_is_event(&due->key) && due->key.schedule_version == item->schedule_version &&
+            (fleet_is_offline(ingest->fleet, &open->epoch.node) ||
+             evidence_is_delivering(ingest->jobs, &open->epoch.node)))
+            return true;
+    }
+    return backlog_has_schedule(job, item->schedule_version);
 }
 
 void retired_causes_add(struct ingest *ingest, struct retired_item *item, struct retired_cause cause)

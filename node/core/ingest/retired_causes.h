@@ -35,6 +35,9 @@ struct retired_causes {
 // stand-in for the job under the retired definition.
 void retired_causes_collect(struct ingest *ingest, struct retired_item *item, const struct job *former,
                             const struct zone *zone);
+// Returns true if the causes may still wait for their turn in a backlog: in ours, or in that of a node that
+// went offline during a run of the schedule.
+bool retired_causes_may_be_waiting(const struct ingest *ingest, const struct retired_item *item);
 // Adds one cause, unless its key is listed already.
 void retired_causes_add(struct ingest *ingest, struct retired_item *item, struct retired_cause cause);
 // Returns true if the job's present schedule has the same join as this trigger, and so takes over its open

@@ -525,6 +525,9 @@ static void settle_causes(struct ingest *ingest, const struct item_view *view)
     const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
     struct blackout *blackout = NULL;
     struct trigger_error error;
+    const struct job *current = jobs_find(ingest->jobs, view->job.name);
+    if (retired_causes_may_be_waiting(ingest, view->item))
+        return;
     if (!has_causes(view->item) ||
         blackout_open(&view->definition, view->zone, &blackout, &error) == DUE_REFUSED)
         return;
@@ -533,7 +536,6 @@ static void settle_causes(struct ingest *ingest, const struct item_view *view)
         if (cause->is_settled ||
             evidence_judge(ingest->jobs, job, horizon_ms, cause->at_ms) == EVIDENCE_AWAITED)
             continue;
-        const struct job *current = jobs_find(ingest->jobs, view->job.name);
         struct ledger_skip skip =
             dropped_end_outcome(view->item->is_deleted, current && current->spec.is_paused);
         const char *limit = blackout ? due_limit(blackout->limits, cause->at_ms) : NULL;

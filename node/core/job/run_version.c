@@ -320,12 +320,25 @@ static bool is_enabled_by_edit(const struct subject *of, const struct definition
            features_find_missing(&of->jobs->self->features, replaced);
 }
 
+// Returns true if the version that was in force at `triggered_ms` is too many edits old. The run then takes
+// the current version, as it would if it had a claim.
+static bool is_forgotten(const struct subject *of, int64_t triggered_ms)
+{
+    if (of->current->replaced_count < LIMIT_REPLACED_COUNT_MAX ||
+        !run_version_is_of_schedule(of->job, of->key))
+        return false;
+    const struct table_record *oldest =
+        find_definition(of->job, &of->current->replaced[LIMIT_REPLACED_COUNT_MAX - 1].id);
+    return oldest && stamp_wall_ms(oldest->stamp) > triggered_ms;
+}
+
 struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
                                  const struct attempts_key *key, uint32_t attempt, int64_t triggered_ms)
 {
     const struct subject of = {jobs, job, jobs_definition(jobs, job), key, attempt};
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    for (size_t i = of.current && triggered_ms ? of.current->replaced_count : 0; i-- > 0;) {
+    const bool may_be_replaced = of.current && triggered_ms && !is_forgotten(&of, triggered_ms);
+    for (size_t i = may_be_replaced ? of.current->replaced_count : 0; i-- > 0;) {
         const struct definition_replaced *replaced = &of.current->replaced[i];
         // An operator who pauses a job, edits and resumes it expects that the old version runs no more. An
         // edit that is dated in the future cannot be ordered against the cause.

@@ -194,7 +194,7 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     size_t ahead_count = 0;
     if (definition->busy == DEFINITION_BUSY_SKIP || definition->busy == DEFINITION_BUSY_REPLACE ||
-        definition->wait_limit_ms)
+        definition->wait_limit_ms || definition->total_limit_ms)
         return true;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];

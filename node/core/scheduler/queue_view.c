@@ -20,10 +20,13 @@ static bool is_voting(const struct schedule *schedule, const struct run *run)
     return job && job->spec.is_at_most_once && run->entry && run->entry->state == QUEUE_RUNNING;
 }
 
-// Returns true for a claimed run that is due but not in the run queue.
-static bool is_held_back(const struct jobs_pending *pending)
+// Returns true for a claimed run outside the run queue that is due, or whose retry holds up later runs.
+static bool is_held_back(const struct job *job, const struct jobs_pending *pending)
 {
-    return pending->progress.state != ATTEMPT_QUEUED && pending->cause == FRAME_QUEUED;
+    if (pending->progress.state == ATTEMPT_QUEUED)
+        return false;
+    return pending->cause == FRAME_QUEUED ||
+           (pending->attempt > 1 && pending->progress.caused_ms && job->pending.count > 1);
 }
 
 static const enum reason_code WAITS_FOR[] = {
@@ -49,7 +52,7 @@ static void count_outside_queue(const struct schedule *schedule, struct control_
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         const struct job *job = schedule->jobs->items[i];
         for (size_t k = 0; k < job->pending.count; k++)
-            summary->waiting += is_held_back(&job->pending.items[k]);
+            summary->waiting += is_held_back(job, &job->pending.items[k]);
         for (size_t k = 0; k < count_lanes(job); k++)
             summary->waiting += (uint32_t)(job->backlog->lanes[k].count + job->backlog->lanes[k].tail_count);
     }
@@ -219,9 +222,10 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
     uint32_t count = 0;
     for (size_t i = 0; job->row && count < limit && i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
-        if (!is_held_back(pending))
+        if (!is_held_back(job, pending))
             continue;
-        emit_held(schedule, view, job, pending, WAITS_FOR[pending->progress.hold]);
+        emit_held(schedule, view, job, pending,
+                  pending->cause == FRAME_QUEUED ? WAITS_FOR[pending->progress.hold] : REASON_WAITS_FOR_TIME);
         count++;
     }
     for (size_t i = 0; i < count_lanes(job); i++) {

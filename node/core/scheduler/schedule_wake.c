@@ -168,7 +168,7 @@ static bool follows_cause(const struct definition *definition, const struct job 
             is_before(job, other, pending))
             return true;
     }
-    return backlog_is_rewinding(job);
+    return backlog_has_undecided(job, pending->progress.caused_ms);
 }
 
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)

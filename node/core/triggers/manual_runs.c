@@ -135,29 +135,38 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
              has_begun(job, &row->key.cause));
 }
 
-// Returns true if `job` is an unfinished command of `exec` from before `stamp` that had to wait for this
-// node.
-static bool is_earlier_command(const struct job *job, uint64_t stamp)
+static bool is_command(const struct job *job)
 {
-    if (!job->row || !job->spec.is_per_node || job->spec.signed_since >= stamp ||
-        !transient_is_job(job->name))
-        return false;
-    if (job->backlog)
-        return true;
-    return (job->pending.count || job->run_count) && job->attempts.count &&
-           job->attempts.items[0].earliest_claim_ms > stamp_wall_ms(job->spec.signed_since) + CAUSE_PROMPT_MS;
+    return job->row && job->spec.is_per_node && transient_is_job(job->name);
 }
 
-// Commands that waited for this node run one after the other, as they would have if it had been online.
+// Returns true if a command of `exec` is unfinished, and had to wait for this node. Once it has a claim, it
+// counts only with `counts_claimed`.
+static bool is_delayed(const struct schedule *schedule, const struct job *job, bool counts_claimed)
+{
+    const int64_t prompt_ms = stamp_wall_ms(job->spec.signed_since) + CAUSE_PROMPT_MS;
+    if (job->backlog)
+        return schedule->self->wall_ms > prompt_ms;
+    return counts_claimed && (job->pending.count || job->run_count) && job->attempts.count &&
+           job->attempts.items[0].earliest_claim_ms > prompt_ms;
+}
+
+// Commands that waited for this node run one after the other, as they would have if it had been online. A new
+// one joins that line while there is one. A command starts out of turn rather than expire.
 static enum reason_code why_held(struct schedule *schedule, const struct job *job,
                                  const struct backlog_row *row)
 {
-    if (!job->spec.is_per_node || !transient_is_job(job->name) ||
-        schedule->self->wall_ms <= stamp_wall_ms(row->stamp) + CAUSE_PROMPT_MS)
+    enum { LAST_CHANCE_MS = 5000 };
+    if (!is_command(job) || schedule->self->wall_ms >= row->expires_ms - LAST_CHANCE_MS)
         return REASON_NONE;
-    for (size_t i = 0; i < schedule->jobs->count; i++)
-        if (is_earlier_command(schedule->jobs->items[i], job->spec.signed_since))
+    const bool is_in_line =
+        is_delayed(schedule, job, false) || job->backlog->lanes[0].wait == REASON_WAITS_FOR_COMMAND;
+    for (size_t i = 0; i < schedule->jobs->count; i++) {
+        const struct job *other = schedule->jobs->items[i];
+        if (is_command(other) && other->spec.signed_since < job->spec.signed_since &&
+            is_delayed(schedule, other, is_in_line))
             return REASON_WAITS_FOR_COMMAND;
+    }
     return REASON_NONE;
 }
 

@@ -334,6 +334,68 @@ static void run_that_waits_for_a_condition_keeps_its_place(void **state)
     }
 }
 
+static void backlog_survives_an_edit_while_its_node_is_offline(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct trial trial = begin(kind, 2, (struct sim_job){.node = "n2"});
+        cause_runs(&trial, 8);
+        sim_run(trial.sim, SECONDS(10));
+        sim_node_kill(trial.sim->nodes[1]);
+        trial.job.waits = &ON_OTHER;
+        scenario_define(trial.sim->nodes[0], &trial.job);
+        sim_run(trial.sim, MINUTES(1));
+        sim_node_start(trial.sim->nodes[1]);
+        sim_run(trial.sim, MINUTES(3));
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
+}
+
+static void later_causes_wait_for_an_old_backlog_after_a_restart(void **state)
+{
+    (void)state;
+    struct trial trial = begin(
+        UPSTREAM, 2, (struct sim_job){.node = "n2", .catch_up_within_ms = SECONDS(5), .work = {"for=3000"}});
+    cause_runs(&trial, 12);
+    sim_run(trial.sim, SECONDS(6));
+    sim_node_kill(trial.sim->nodes[1]);
+    sim_node_start(trial.sim->nodes[1]);
+    sim_run(trial.sim, SECONDS(15));
+    cause_runs(&trial, 1);
+    trial.kind = REQUEST;
+    cause_runs(&trial, 1);
+    sim_run(trial.sim, MINUTES(2));
+    assert_in_order(&trial, 0, SIZE_MAX);
+    end(&trial);
+}
+
+static void total_limit_includes_the_wait_for_a_turn(void **state)
+{
+    (void)state;
+    struct trial trial = begin(EVENT, 1, (struct sim_job){.total_limit_ms = SECONDS(15)});
+    cause_runs(&trial, 10);
+    sim_run(trial.sim, SECONDS(11));
+    const size_t count = scenario_starts(trial.sim, "job");
+    sim_run(trial.sim, MINUTES(2));
+    assert_int_equal(scenario_starts(trial.sim, "job"), count);
+    end(&trial);
+}
+
+static void versions_do_not_go_back_after_many_edits(void **state)
+{
+    (void)state;
+    struct trial trial = begin(EVENT, 1, (struct sim_job){0});
+    cause_runs(&trial, 8);
+    for (unsigned left = LIMIT_REPLACED_COUNT_MAX + 3; left-- > 0;) {
+        trial.job.work[0] = left ? "exit=1" : "for=10";
+        scenario_define(trial.sim->nodes[0], &trial.job);
+    }
+    sim_run(trial.sim, MINUTES(1));
+    assert_in_order(&trial, 0, SIZE_MAX);
+    end(&trial);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -345,6 +407,10 @@ int main(void)
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(retry_keeps_its_place),
         cmocka_unit_test(run_that_waits_for_a_condition_keeps_its_place),
+        cmocka_unit_test(backlog_survives_an_edit_while_its_node_is_offline),
+        cmocka_unit_test(later_causes_wait_for_an_old_backlog_after_a_restart),
+        cmocka_unit_test(total_limit_includes_the_wait_for_a_turn),
+        cmocka_unit_test(versions_do_not_go_back_after_many_edits),
         cmocka_unit_test(later_run_replaces_a_retry_if_the_job_asks_for_that),
         cmocka_unit_test(cancellation_covers_all_earlier_causes_and_no_later_one),
         cmocka_unit_test(queue_shows_what_waits_and_why),

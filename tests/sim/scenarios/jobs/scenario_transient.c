@@ -176,9 +176,34 @@ static void a_hidden_job_cannot_have_a_trigger_or_last_long(void **state)
     scenario_end(sim);
 }
 
+static void waiting_commands_run_in_order_and_none_expires(void **state)
+{
+    (void)state;
+    char names[4][NAME_SIZE];
+    struct sim *sim = scenario_begin(1, 2, START);
+    sim_node_power_cut(sim->nodes[1]);
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        sim_run(sim, MINUTES(1));
+        struct sim_job job = job_of(sim, HOURS(9), names[i]);
+        job.work[0] = i == 2 ? "for=36000000" : "for=150000";
+        job.time_limit_ms = HOURS(11);
+        start(sim, job);
+        if (i == 1)
+            sim_node_switch_on(sim->nodes[1]);
+    }
+    for (size_t turn = 0; turn < 3; turn++, sim_run(sim, SECONDS(150)))
+        for (size_t i = 0; i < COUNT_OF(names); i++)
+            assert_int_equal(scenario_starts(sim, names[i]), 1 + (i <= turn));
+    for (int hours = 0; hours < 9 && scenario_starts(sim, names[3]) < 2; hours++)
+        sim_run(sim, HOURS(1));
+    assert_int_equal(scenario_starts(sim, names[3]), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(waiting_commands_run_in_order_and_none_expires),
         cmocka_unit_test(late_nodes_run_it_once),
         cmocka_unit_test(requests_wait_for_days),
         cmocka_unit_test(a_request_whose_outcome_was_deleted_does_not_run_again),
