@@ -222,6 +222,14 @@ int64_t history_time_ms(const struct history_item *due)
     return due->is_task ? due->parent_ms : own_time_ms(due);
 }
 
+int64_t history_latest_ms(const struct history_item *due)
+{
+    int64_t at_ms = MAX_OF(history_time_ms(due), due->last_due_ms);
+    for (size_t i = 0; !due->key.due_ms && i < due->run_count; i++)
+        at_ms = MAX_OF(at_ms, MAX_OF(due->runs[i].claimed_ms, due->runs[i].ended_ms));
+    return at_ms;
+}
+
 int64_t history_triggered_ms(const struct history_item *due)
 {
     int64_t at_ms = history_time_ms(due);

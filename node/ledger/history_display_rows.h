@@ -120,6 +120,9 @@ void history_merge(struct history *history, history_find_trigger *find_trigger, 
 
 // Returns the due time of the row or, if it has none, the time of its first claim.
 int64_t history_time_ms(const struct history_item *due);
+// Returns the latest time under which a store may index the row. For a run without a due time, each node uses
+// the time of the record that reached it first.
+int64_t history_latest_ms(const struct history_item *due);
 // Returns the time at which the row's run became due. That is before history_time_ms() if no node could claim
 // the run at once. The rows of the run's tasks must follow it.
 int64_t history_triggered_ms(const struct history_item *due);

@@ -14,7 +14,7 @@ enum run_filter_kind {
     RUN_FILTER_DUPLICATES, // executed more than once
     RUN_FILTER_UNFINISHED, // claimed, without an outcome
     RUN_FILTER_ROOT,       // in a chain whose root has the time `value`
-    RUN_FILTER_IRREGULAR,  // anything but one claim and its success
+    RUN_FILTER_IRREGULAR,  // anything but a calendar time with one claim and its success
     RUN_FILTER_TROUBLED,   // irregular, started late, or with more than `value` bytes of output
     RUN_FILTER_COUNT,
 };

@@ -58,7 +58,7 @@ static bool is_wanted(struct api *api, const struct answer_search *search, const
     struct api_row_texts texts;
     if (search->filter.kind == RUN_FILTER_ROOT)
         return ledger_root_of(&due->root, due->key.due_ms).time_ms == search->filter.value;
-    if (search->filter.kind != RUN_FILTER_UNFINISHED || !search->sent.count)
+    if (search->filter.kind != RUN_FILTER_UNFINISHED || !search->seen.count)
         return true;
     const struct control_run row = api_run_row(api, due, &texts);
     return run_status_of_reply(&row) == LEDGER_OPEN || api_outcome_of(api, due).status == LEDGER_OPEN;
@@ -71,10 +71,10 @@ bool api_search_row(struct api *api, struct answer *answer, const struct history
         return !api_logs_accept(api, answer, due);
     // A run without a due time can lie on two pages, if one of them has only its later records.
     const uint64_t run = attempts_key_hash(due->job, due->incarnation, &due->key);
-    if (!hash_index_get(&search->sent, run) && is_wanted(api, search, due) &&
+    if (!hash_index_get(&search->seen, run) && is_wanted(api, search, due) &&
         api_reply_if_match(api, answer, due))
-        hash_index_put(&search->sent, run, 1);
-    if (search->sent.count < answer->limit)
+        hash_index_put(&search->seen, run, 1);
+    if (search->seen.count < answer->limit)
         return true;
     finish(api, answer, history_time_ms(due));
     return false;

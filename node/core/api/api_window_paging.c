@@ -75,6 +75,16 @@ static size_t sort_bucket(struct api *api, struct answer *answer)
     return count;
 }
 
+// A search also takes the runs that a store may index under another time, and itself drops repetitions. That
+// can disturb the order, on which the newest run of a node depends.
+static bool is_on_page(const struct answer *answer, const struct history_item *due)
+{
+    if (answer->search.filter.kind > RUN_FILTER_NODE)
+        return history_latest_ms(due) > answer->at_ms;
+    return history_time_ms(due) <= answer->page->until_ms &&
+           MAX_OF(history_time_ms(due), due->last_due_ms) > answer->at_ms;
+}
+
 void api_window_more(struct api *api, struct answer *answer)
 {
     size_t count = 0;
@@ -89,8 +99,7 @@ void api_window_more(struct api *api, struct answer *answer)
                 answer_finish(api->answers, answer, 0);
             return;
         }
-        if (history_time_ms(due) > answer->page->until_ms ||
-            MAX_OF(history_time_ms(due), due->last_due_ms) <= answer->at_ms)
+        if (!is_on_page(answer, due))
             continue;
         if (!answer->search.filter.kind)
             (void)api_reply_if_match(api, answer, due);

@@ -134,6 +134,7 @@ static void end_job(struct answer *answer)
         counter->troubled[tally->troubled_count++] = (const char *)counter->jobs.data + counter->offset;
     counter->offset += strlen(answer->job) + 1;
     answer->job[0] = '\0';
+    hash_index_deinit(&answer->search.seen);
 }
 
 // Asks the disk which of the jobs have history in the period.
@@ -219,11 +220,6 @@ void run_counter_continue(struct api *api, struct answer *answer, struct buffer 
 
 // --- one page: the runs up to answer->at_ms ---
 
-static int64_t last_ms_of(const struct history_item *due)
-{
-    return MAX_OF(history_time_ms(due), due->last_due_ms);
-}
-
 static void fold_runs(struct api *api, struct answer *answer, int64_t after_ms)
 {
     api_clip_history(api, &answer->history, after_ms, answer->at_ms);
@@ -272,14 +268,30 @@ static bool is_troubled(const struct api *api, const struct control_run *row)
            (!row->task_count && row->output_bytes > output_limit_bytes(api, row->job));
 }
 
+// Returns true if the row counts on this page. A run without a due time counts on the first that has it.
+static bool belongs_to_page(struct answer *answer, const struct history_item *due, int64_t after_ms)
+{
+    if (history_latest_ms(due) <= after_ms)
+        return false;
+    if (due->key.due_ms)
+        return history_time_ms(due) <= answer->at_ms;
+    const uint64_t run = attempts_key_hash(due->job, due->incarnation, &due->key);
+    if (history_time_ms(due) < answer->since_ms || hash_index_get(&answer->search.seen, run))
+        return false;
+    hash_index_put(&answer->search.seen, run, 1);
+    return true;
+}
+
 static void count_runs(struct api *api, struct answer *answer, int64_t after_ms)
 {
     struct answer_counter *counter = answer->counter;
-    bool is_per_node = false;
+    bool is_per_node = false, is_counted = false;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         struct api_row_texts texts;
-        if (last_ms_of(due) <= after_ms || history_time_ms(due) > answer->at_ms)
+        if (!due->is_task)
+            is_counted = belongs_to_page(answer, due, after_ms);
+        if (!is_counted)
             continue;
         struct control_run row = api_run_row(api, due, &texts);
         if (!due->is_task) {
@@ -296,7 +308,11 @@ static void count_page(struct api *api, struct answer *answer)
 {
     fold_runs(api, answer, answer->since_ms - 1);
     const int64_t cutoff_ms = find_cutoff_ms(answer);
-    if (cutoff_ms >= answer->at_ms && answer->limit <= PAGE_RUN_COUNT_MAX / 2) {
+    const uint32_t full_limit = page_run_count(api, jobs_find(api->jobs, answer->job));
+    if (answer->limit < full_limit &&
+        FIND_BY(answer->history.items, answer->history.count, key.due_ms, &(int64_t){0})) {
+        answer->limit = full_limit; // a quarter of a small page is no margin for runs without a due time
+    } else if (cutoff_ms >= answer->at_ms && answer->limit <= PAGE_RUN_COUNT_MAX / 2) {
         answer->limit *= 2;
     } else {
         const int64_t after_ms = MIN_OF(cutoff_ms, answer->at_ms - 1);
@@ -305,7 +321,7 @@ static void count_page(struct api *api, struct answer *answer)
             fold_runs(api, answer, after_ms);
         count_runs(api, answer, after_ms);
         answer->at_ms = after_ms;
-        if (2 * answer->limit <= page_run_count(api, jobs_find(api->jobs, answer->job)))
+        if (2 * answer->limit <= full_limit)
             answer->limit *= 2;
     }
     history_deinit(&answer->history);
@@ -320,8 +336,10 @@ static void count_passed(struct answer *answer)
 {
     const struct history_seek *seek = &answer->seek;
     answer->counter->may_seek = !seek->is_disputed;
-    if (seek->is_disputed)
+    if (seek->is_disputed) {
+        answer->limit = PAGE_RUN_COUNT;
         return;
+    }
     answer->counter->run_counts[LEDGER_OK] += seek->passed_count;
     answer->counter->is_incomplete |= answer->unreachable_count > 0;
     answer->at_ms = MIN_OF(answer->at_ms, seek->next_ms);

@@ -17,7 +17,7 @@ static void answer_free(struct answer *answer)
 {
     history_deinit(&answer->history);
     history_page_free(answer->page);
-    hash_index_deinit(&answer->search.sent);
+    hash_index_deinit(&answer->search.seen);
     hash_index_deinit(&answer->verified);
     free(answer->deferred);
     for (size_t i = 0; i < answer->line_count; i++) {

@@ -139,7 +139,7 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
 
 struct answer_search {        // progress of a search of the whole history (api/api_search.c)
     struct run_filter filter; // its kind is RUN_FILTER_NONE if the request is no search
-    struct hash_index sent;   // the runs that the client has got
+    struct hash_index seen;   // the runs that have been sent, or counted (api/run_counter.h)
     uint32_t page_limit;      // of the latest page
     int64_t page_ms;          // the period that it covered
 };

@@ -55,7 +55,8 @@ static bool item_may_match(const struct run_filter *filter, sqlite3_stmt *row, c
                                                 sqlite3_column_int64(row, OUTPUT) > filter->value))
         return true;
     return filter->kind >= RUN_FILTER_IRREGULAR &&
-           (!node_id_is_zero(target) || sqlite3_column_int(row, KIND) == ENVELOPE_SKIP);
+           (!node_id_is_zero(target) || !hash_is_zero(&series->first.cause) ||
+            sqlite3_column_int(row, KIND) == ENVELOPE_SKIP);
 }
 
 // Returns true if the run that has these items may match.

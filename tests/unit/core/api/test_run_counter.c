@@ -31,6 +31,9 @@ static bool asks_for_more(size_t task_count)
                                               &(struct message_query){.jobs = bytes_of(NAME, sizeof NAME)});
     run_counter_on_rows(&core->api, answer);
     run_counter_continue(&core->api, answer, NULL);
+    history_seek_merge(&answer->seek, (struct bytes){0}); // allows no jump
+    run_counter_on_rows(&core->api, answer);
+    run_counter_continue(&core->api, answer, NULL);
     for (size_t run = 0; run < RUN_COUNT; run++) {
         row.is.claim.occurrence.due_ms += PERIOD_MS;
         for (size_t task = 1; task <= task_count; task++) {
