@@ -369,6 +369,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
+         "history": queries.measure_history,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle,
@@ -385,6 +386,7 @@ def main():
     parser.add_argument("--soak-minutes", type=float, default=25, help="for drain: how long faults are injected first")
     parser.add_argument("--nodes", type=int, default=300, help="for fleet: the number of agents")
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
+    parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
     unknown = set(options.parts) - set(PARTS)
@@ -393,6 +395,7 @@ def main():
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
+    parts["history"] = functools.partial(PARTS["history"], run_count=options.runs)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)
     for name in options.parts or parts:
         print(f"== {name} (load {os.getloadavg()[0]:.1f})", flush=True)

@@ -1,11 +1,15 @@
 """Measures what queries cost: `status`, `run --wait`, and `runs JOB` in a large fleet. Needs root, network namespaces
-and nftables, except for `wait`."""
+and nftables, except for `wait` and `history`."""
 import json
+import os
 import re
+import resource
+import sqlite3
 import time
 
 import fleet
 import history
+import starts
 import tables
 import traffic
 
@@ -69,6 +73,43 @@ def measure_wait(table, rounds):
                 answer.check_returncode()
                 took_ms[name] = 1000 * seconds
             table.add("run --wait, job on another node (bare: on this node)", took_ms["n2"], took_ms["n1"], "ms", "<= 3")
+
+
+def scan_ms(path, run_count):
+    """Returns the CPU time in which plain SQLite groups a table of so many runs, once for each of three nodes."""
+    database = sqlite3.connect(path)
+    database.execute("CREATE TABLE run (job, node, outcome, late)")
+    database.executemany("INSERT INTO run VALUES (?, ?, 'ok', ?)",
+                         ((f"job-{i % STATUS_JOB_COUNT}", f"n{i % 3}", i) for i in range(run_count)))
+    begun = time.process_time()
+    for _ in range(3):
+        database.execute("SELECT COUNT(*), MAX(late) FROM run GROUP BY job, node, outcome").fetchall()
+    spent = time.process_time() - begun
+    database.close()
+    os.remove(path)
+    return 1000 * spent
+
+
+def measure_history(table, rounds, run_count):
+    with tables.Agents() as agents:
+        first, witness = agents.first_node("n1"), agents.path("runs")
+        nodes = [first, agents.join("n2", first), agents.join("n3", first)]
+
+        def cpu_ms():
+            return sum(map(starts.cpu_us_of, nodes)) / 1000 + 1000 * sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+        apply(first, {f"job-{i}": {"every": "1s", "run": ["sh", "-c", f"echo output; echo >>{witness}"]}
+                      for i in range(STATUS_JOB_COUNT)})
+        fleet.wait_until(lambda: os.path.exists(witness) and os.path.getsize(witness) >= run_count, 60 + run_count / 20,
+                         "the runs are made")
+        first.run("pause", "job-*")
+        time.sleep(SETTLE_SECONDS)
+        for _ in range(rounds):
+            bare_ms = scan_ms(agents.path("bare.db"), os.path.getsize(witness))
+            for command in ("status", "doctor", "runs --node n2", "runs --duplicates", "timeline"):
+                spent_ms, answer = cost_of(cpu_ms, first, *command.split())
+                table.add(f"{command} on {run_count} runs, CPU (bare: SQLite scans)", spent_ms, bare_ms, "ms", "<= 10")
+                table.add(f"  exit status of {command}", answer.returncode, None, "", "0")
 
 
 def ask_fleet(node_count, rounds):

@@ -7,6 +7,7 @@
 
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/ledger/history_seek.h"
 #include "node/ledger/occurrence_id.h"
 #include "tests/unit/support/store/support_store.h"
 
@@ -146,6 +147,41 @@ static void retention_never_cuts_through_a_block_of_claims(void **state)
         assert_int_equal(count_rows(&query), 10);
 }
 
+static struct history_seek seek(enum run_filter_kind kind, int64_t until_ms)
+{
+    const struct effect_query query = {.query = 1,
+                                       .kind = EFFECT_QUERY_RUNS,
+                                       .job = "",
+                                       .filter = {.kind = kind, .node = {{0x5a, 0x5a}}},
+                                       .until_ms = until_ms};
+    struct history_seek found = {0};
+    struct event event;
+    store_query(fixture->store, &query);
+    for (support_store_wait(fixture, &event); event.kind != EVENT_ROWS_DONE || !event.is.rows_done.query;
+         support_store_wait(fixture, &event))
+        if (event.kind == EVENT_ROW && event.is.row.query)
+            history_seek_merge(&found, event.is.row.row.is.list);
+    return found;
+}
+
+static void seek_stops_at_the_due_time_within_a_range_that_may_match(void **state)
+{
+    (void)state;
+    put_block(SUPPORT_WALL_MS, 10);
+    put_block_result(SUPPORT_WALL_MS, 3);
+    put_block_result(SUPPORT_WALL_MS + 4000, 6);
+    const struct history_seek found = seek(RUN_FILTER_UNFINISHED, SUPPORT_WALL_MS + 8500);
+    assert_int_equal(found.next_ms, SUPPORT_WALL_MS + 3000);
+    assert_int_equal(found.passed_count, 5);
+    assert_int_equal(seek(RUN_FILTER_UNFINISHED, found.next_ms - 1).next_ms, 0);
+    assert_int_equal(seek(RUN_FILTER_NODE, INT64_MAX).next_ms, 0);
+
+    support_store_close(fixture); // items that 1.0 has stored may be of any node
+    assert_int_equal(support_store_execute(fixture, "UPDATE item SET node = NULL WHERE count = 3"), 1);
+    support_store_open(fixture);
+    assert_int_equal(seek(RUN_FILTER_NODE, INT64_MAX).next_ms, SUPPORT_WALL_MS + 2000);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
@@ -154,6 +190,7 @@ int main(void)
         TEST(range_is_returned_with_the_items_it_covers),
         TEST(run_within_a_block_is_found_by_id_prefix),
         TEST(a_claim_is_settled_by_a_range_that_covers_it),
+        TEST(seek_stops_at_the_due_time_within_a_range_that_may_match),
         TEST(retention_never_cuts_through_a_block_of_claims),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
