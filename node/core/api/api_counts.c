@@ -64,8 +64,7 @@ void api_counts_more(struct api *api, struct answer *answer)
 {
     AUTO_FREE struct share *shares = base_alloc(RUN_COUNTER_JOB_COUNT_MAX, sizeof *shares);
     const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
-    const bool may_continue =
-        (row || !answer->searched[0]) && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
+    const bool may_continue = (row || !answer->searched[0]) && run_counter_has_time(api, answer);
     size_t count = 0;
     for (size_t i = 0; may_continue && i < RUN_COUNTER_JOB_COUNT_MAX && (row = next_counted(api, row)); i++) {
         name_join_job(row->names, row->names + row->name_offset, answer->searched);

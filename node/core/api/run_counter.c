@@ -191,18 +191,24 @@ static bool query_page(struct api *api, struct answer *answer)
     return false;
 }
 
+bool run_counter_has_time(const struct api *api, const struct answer *answer)
+{
+    return api->self->now_ms - answer->began_ms <
+           (answer->unreachable_count ? RUN_COUNTER_INCOMPLETE_MS : RUN_COUNTER_MS);
+}
+
 void run_counter_continue(struct api *api, struct answer *answer, struct buffer *own)
 {
     struct answer_counter *counter = answer->counter;
     const bool is_own = node_id_equal(&counter->requester, &api->self->id);
-    const uint64_t spent_ms = api->self->now_ms - answer->began_ms;
+    const uint64_t silent_ms = api->self->now_ms - MAX_OF(answer->began_ms, counter->progress_ms);
     if (!counter->has_screened) {
         screen_jobs(api, answer);
         return;
     }
-    if (spent_ms < RUN_COUNTER_MS && query_page(api, answer)) {
-        if (!is_own && !counter->has_sent_progress && (spent_ms >= PROGRESS_MS || answer->targets.count)) {
-            counter->has_sent_progress = true;
+    if (run_counter_has_time(api, answer) && query_page(api, answer)) {
+        if (!is_own && (silent_ms >= PROGRESS_MS || (!counter->progress_ms && answer->targets.count))) {
+            counter->progress_ms = api->self->now_ms;
             send_reply(api, &counter->requester, counter->number, NULL);
         }
         return;

@@ -18,13 +18,15 @@ struct event_row;
 
 enum {
     RUN_COUNTER_JOB_COUNT_MAX = BOUND(256, 2), // jobs in one query; their names fit in one message
-    RUN_COUNTER_MS = 5000,                     // after this, the remaining jobs are reported as not counted
+    RUN_COUNTER_MS = 30000,                    // after this, the remaining jobs are reported as not counted
+    RUN_COUNTER_INCOMPLETE_MS = 5000,          // the same while some node does not answer
     RUN_COUNTER_OF_NODE_MAX = 4, // concurrent queries per peer; a further one has none of its jobs counted
 };
 
 // Starts counting for `requester`, which may be this node. Returns the pending request that does the work.
 struct answer *run_counter_start(struct api *api, const struct node_id *requester,
                                  const struct message_query *query);
+bool run_counter_has_time(const struct api *api, const struct answer *answer); // within the limits above
 // Handles MESSAGE_QUERY_COUNTS. Returns false if it is malformed.
 bool run_counter_on_query(struct api *api, const struct node_id *from, struct bytes body);
 // Queries the next page. After the last, frees `answer` and replies to the requester; if that is this node,

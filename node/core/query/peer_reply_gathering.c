@@ -2,6 +2,7 @@
 
 #include "gossip/gossip.h"
 #include "node/core/api/api.h"
+#include "node/core/api/run_counter.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/worker_scope.h"
@@ -196,7 +197,7 @@ static void apply_rows(struct api *api, struct answer *answer, const struct mess
     if (answer->is_seeking && (reply->counts.size || reply->envelopes.count))
         history_seek_merge(&answer->seek,
                            answer->counter && is_limited(api, from) ? (struct bytes){0} : reply->counts);
-    if (bytes_equal(reply->counts, bytes_of_text(HISTORY_SAME)))
+    if (bytes_equal(reply->counts, bytes_of_text(HISTORY_SAME)) && !is_limited(api, from))
         accept_same(api, answer, from);
     for (size_t i = 0; !answer->is_seeking && i < reply->envelopes.count; i++)
         accept_record(&source, answer, reply->envelopes.items[i]);
@@ -250,6 +251,9 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     if (at != SIZE_MAX)
         api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
     struct answer *answer = at != SIZE_MAX ? answer_find(api->answers, reply.number) : NULL;
+    // A count that reports progress restarts its timeout; the report itself is a sign of life after that.
+    if (answer && answer->kind == CONTROL_COUNTS && run_counter_has_time(api, answer))
+        api->answers->peers[at].sent_ms = api->self->now_ms - 1;
     if (answer && api->answers->peers[at].is_replica && !is_limited(api, from))
         targets_follow(api->ingest, answer, &reply);
     if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &reply, from) &&

@@ -128,8 +128,8 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
     bool is_active;       // the current job has such history
     bool names_troubled;
     bool is_troubled, is_incomplete; // about the current job
-    bool has_sent_progress;
-    bool may_seek;                 // the store counts the current job's regular runs
+    uint64_t progress_ms; // monotonic time at which the requester was last told to keep waiting, or 0
+    bool may_seek;        // the store counts the current job's regular runs
     struct history_page_end *ends; // owned, newest first; where the runs and ranges of the current page end
     size_t end_count, end_capacity;
     struct control_tally tally;

@@ -98,11 +98,26 @@ static void unfinished_run_is_found_behind_ranges_of_later_ones(void **state)
     scenario_end(sim);
 }
 
+static void slow_count_is_awaited_while_it_makes_progress(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(3, 2, "2026-09-22 10:00:00");
+    for (char name[] = "job-a"; name[4] <= 'z'; name[4]++)
+        scenario_define(sim->nodes[0],
+                        &(struct sim_job){.name = name, .every_ms = HOURS(1), .anchor_ms = 60000});
+    sim_run(sim, HOURS(1) + MINUTES(10));
+    sim->nodes[1]->disk.min_ms = sim->nodes[1]->disk.max_ms = 900;
+    assert_int_equal(ask(sim, (struct control_request){.kind = CONTROL_COUNTS}).ok_count,
+                     sim->check->start_count);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_runs_are_found_and_counted),
         cmocka_unit_test(unfinished_run_is_found_behind_ranges_of_later_ones),
+        cmocka_unit_test(slow_count_is_awaited_while_it_makes_progress),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -334,7 +334,7 @@ static void idle_jobs_are_counted_without_a_disk_query_each(void **state)
     struct sim_node *node = sim->nodes[0];
     scenario_define_many(node, 600);
     sim_run(sim, SECONDS(20));
-    node->disk.min_ms = node->disk.max_ms = 20; // one query per job would exceed RUN_COUNTER_MS
+    node->disk.min_ms = node->disk.max_ms = 120; // one query per job would exceed RUN_COUNTER_MS
     const struct result counted = ask(node, CONTROL_COUNTS, "");
     assert_int_equal(counted.runs[LEDGER_OK], 1);
     assert_int_equal(counted.uncounted, 0);
