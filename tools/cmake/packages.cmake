@@ -21,6 +21,7 @@ library(sqlite sqlite3 libsqlite3.a)
 library(yaml yaml-0.1 libyaml.a)
 library(jansson jansson libjansson.a)
 library(zstd libzstd libzstd.a)
+find_path(UTHASH_INCLUDE_DIR uthash.h REQUIRED) # only a header, in uthash-dev
 
 # Debian 13 has llhttp as a library. Debian 12 has only the C sources of version 8; its strict mode is what
 # version 9 always uses.

@@ -18,6 +18,7 @@ LICENCES = {
     "libyaml": ("MIT", ("License",)),
     "jansson": ("MIT", ("LICENSE", "src/memory.c")),
     "libzstd": ("BSD-3-Clause", ("LICENSE",)),
+    "uthash": ("BSD-1-Clause", ("LICENSE",)),
     "node-undici": ("MIT", ("llhttp/LICENSE-MIT",)),
 }
 # Source packages of which only one component is used.

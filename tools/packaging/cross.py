@@ -22,7 +22,7 @@ TARGETS = {target.name: target for target in (
     Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
     Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
 )}
-LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "node-undici")
+LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "uthash", "node-undici")
 LLHTTP_GENERATOR = ("node-llhttp", "node-debug", "node-ms")  # the rest of llhttp is in node-undici
 LIBGCC, KERNEL_HEADERS = "libgcc-14-dev", "linux-libc-dev"
 THREAD_STACK_BYTES = 1 << 20  # musl's thread stacks are 128 kB unless the binary requests more

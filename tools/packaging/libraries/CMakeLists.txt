@@ -73,6 +73,8 @@ library(zstd libzstd libzstd/lib HEADERS zstd.h zstd_errors.h SOURCES common/*.c
     DEFINES ${slow} DYNAMIC_BMI2=0 HUF_FORCE_DECOMPRESS_X1 ZSTD_FORCE_DECOMPRESS_SEQUENCES_SHORT ZSTD_DISABLE_ASM
         ZSTD_LEGACY_SUPPORT=0 ZSTD_NO_INLINE ZSTD_TRACE=0)
 
+install(FILES "${INPUTS}/uthash/src/uthash.h" DESTINATION include)
+
 library(llhttp libllhttp llhttp HEADERS llhttp.h SOURCES *.c INCLUDES .)
 
 library(cmocka cmocka cmocka HEADERS include/cmocka.h SOURCES src/cmocka.c INCLUDES include
