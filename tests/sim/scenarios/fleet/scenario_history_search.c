@@ -102,9 +102,12 @@ static void slow_count_is_awaited_while_it_makes_progress(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(3, 2, "2026-09-22 10:00:00");
-    for (char name[] = "job-a"; name[4] <= 'z'; name[4]++)
+    char names[26][2] = {""};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        names[i][0] = (char)('a' + i);
         scenario_define(sim->nodes[0],
-                        &(struct sim_job){.name = name, .every_ms = HOURS(1), .anchor_ms = 60000});
+                        &(struct sim_job){.name = names[i], .every_ms = HOURS(1), .anchor_ms = 60000});
+    }
     sim_run(sim, HOURS(1) + MINUTES(10));
     sim->nodes[1]->disk.min_ms = sim->nodes[1]->disk.max_ms = 900;
     assert_int_equal(ask(sim, (struct control_request){.kind = CONTROL_COUNTS}).ok_count,
