@@ -93,6 +93,7 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
         fleet_is_expelled(schedule->fleet, &row->signer))
         return;
     const struct ledger_result *result = &row->is.result;
+    jobs_wake(schedule->jobs, job);
     if (row_occurrence(row)->incarnation != job->incarnation ||
         row_last_due_ms(row) > schedule->self->wall_ms)
         return;
@@ -395,6 +396,16 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
             if (worker_is_heard(schedule->jobs, from, MESSAGE_HEALTH, list.items[i].job))
                 health_receive(schedule->sources, from, &list.items[i]);
     return is_well_formed;
+}
+
+bool health_report_is_settled(const struct schedule *schedule, const struct job *job)
+{
+    const struct job_health *own = &job->health;
+    if (!schedule->sources->health.channel_count)
+        return true;
+    if (own->is_unreported || own->open_ms || own->problem_ms || health_is_bad(own->state))
+        return false;
+    return health_is_responsible(job) ? own->is_read : own->state == HEALTH_UNKNOWN;
 }
 
 uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job *job)

@@ -40,6 +40,9 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
 void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 void health_report_rows_done(struct schedule *schedule, uint64_t query);
 
+// Returns true if the alert channels are owed nothing about the job for as long as it is quiet
+// (quiet_jobs.h).
+bool health_report_is_settled(const struct schedule *schedule, const struct job *job);
 // Returns for how long the job needs no health_report_tick_job(), unless it changes or the reports are
 // repeated.
 uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job *job);

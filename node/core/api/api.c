@@ -155,6 +155,8 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
     struct job *job = answer ? jobs_find(api->jobs, latest->job) : NULL;
     if (!job || job->incarnation != latest->incarnation)
         return;
+    if (health_is_bad(latest->summary.state) || latest->summary.retry_ms)
+        jobs_wake(api->jobs, job);
     struct job_reported *reported = &job->reported;
     const uint8_t before = reported->summary.state;
     if (!is_in_use(api, reported->query))

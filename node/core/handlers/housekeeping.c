@@ -3,6 +3,7 @@
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
 #include "node/core/alerts/health_report.h"
+#include "node/core/alerts/quiet_jobs.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
@@ -38,7 +39,8 @@ enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
-    REST_MS = 300 * 1000,  // longest time between two visits of a job; its old runs are evicted then
+    REST_MS = 300 * 1000,  // time between two visits of a resting job; its old runs are evicted then
+    QUIET_STEP_MS = 20,    // each further quiet job rests this much longer: 100,000 make 100 visits a second
     RECENT_MS = 60 * 1000, // time in which a result that finds no path to its downstream job is noticed
     STEP_JOB_COUNT = BOUND(1024, 2), // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000,    // how long an occurrence stays in memory once it has its final outcome
@@ -133,6 +135,18 @@ static uint64_t rest_ms(const struct core *core, const struct job *job)
                   REST_MS - job->index % 128 * (uint64_t)INTERVAL_MS);
 }
 
+static void plan_next_visit(struct core *core, struct job *job)
+{
+    uint64_t wait_ms = rest_ms(core, job);
+    const bool is_settled =
+        wait_ms && job->awake_count <= 1 && health_report_is_settled(&core->schedule, job);
+    const int64_t until_ms = is_settled ? quiet_until_ms(&core->jobs, job) : 0;
+    if (until_ms)
+        wait_ms =
+            MIN_OF((uint64_t)(until_ms - core->self.wall_ms), REST_MS + job->index * (uint64_t)QUIET_STEP_MS);
+    jobs_rest(&core->jobs, job, wait_ms, until_ms);
+}
+
 static void maintain_job(struct core *core, struct job *job)
 {
     JOBS_WORK_ON(&core->jobs, job);
@@ -157,7 +171,7 @@ static void maintain_job(struct core *core, struct job *job)
     struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
         jobs_update(&core->ingest, row);
-    jobs_rest(&core->jobs, job, rest_ms(core, job));
+    plan_next_visit(core, job);
 }
 
 // Visits the jobs that were due when the round began. Thousands take several steps, or they would delay all
@@ -177,18 +191,23 @@ static void maintain_jobs(struct core *core)
         core->is_idle = !core->round.is_busy;
 }
 
-// Wakes every job if a key has expired or become valid, or if the health reports are to be repeated.
+// Wakes every job if a key has expired or become valid, and the jobs that may have a health report if the
+// reports are to be repeated.
 static void wake_on_change(struct core *core)
 {
     const struct authority_log *log = &core->self.authority;
     uint64_t validity = 0;
     for (size_t i = 0; i < log->operator_count; i++)
         validity = validity * 31 + jobs_is_grant_invalid(&core->ingest, &log->operators[i].id);
-    const bool has_changed = validity != core->key_validity ||
-                             (core->sources.health.is_repeating && core->sources.health.channel_count);
+    const bool has_changed = validity != core->key_validity;
+    const bool repeats = core->sources.health.is_repeating && core->sources.health.channel_count;
     core->key_validity = validity;
-    for (size_t i = 0; has_changed && i < core->jobs.count; i++)
-        heap_set(&core->jobs.upkeep, core->jobs.items[i]->index, 0);
+    for (size_t i = 0; (has_changed || repeats) && i < core->jobs.count; i++) {
+        const struct job *job = core->jobs.items[i];
+        if (has_changed || !jobs_is_quiet(&core->jobs, job) ||
+            !health_report_is_settled(&core->schedule, job))
+            heap_set(&core->jobs.upkeep, job->index, 0);
+    }
 }
 
 static void prune(struct core *core)

@@ -486,6 +486,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     struct job *job = row->active ? jobs_get(ingest->jobs, name) : jobs_find(ingest->jobs, name);
     if (!job)
         return;
+    jobs_wake(ingest->jobs, job);
     webhooks_on_job(&ingest->sources->webhooks, job);
     int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX) {
@@ -503,7 +504,6 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     job->spec.is_quarantined =
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
-    jobs_wake(ingest->jobs, job);
     orphans_on_job(ingest->schedule, job);
     job->spec.is_paused = table_job_is_paused(row, ingest->self->wall_ms);
     suspension_update(ingest->schedule, job);
@@ -635,6 +635,9 @@ static void announce_zones(struct ingest *ingest)
         memcmp(summary.unknown, zones->announced.unknown, sizeof summary.unknown) == 0)
         return;
     zones->announced = summary;
+    JOBS_FOR_EACH (i, ingest->jobs) // for jobs_zone_problem()
+        if (ingest->jobs->items[i]->spec.zone_tag)
+            jobs_wake(ingest->jobs, ingest->jobs->items[i]);
     fleet_renew(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }

@@ -418,13 +418,27 @@ void jobs_wake(struct jobs *jobs, struct job *job)
     if (!job->awake_count)
         heap_set(&jobs->upkeep, job->index, (int64_t)jobs->self->now_ms - 1);
     job->awake_count = JOBS_AWAKE_COUNT;
+    job->quiet_until_ms = 0;
 }
 
-void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms)
+void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms, int64_t quiet_until_ms)
 {
     if (job->awake_count)
         job->awake_count--;
     heap_set(&jobs->upkeep, job->index, (int64_t)(jobs->self->now_ms + (job->awake_count ? 0 : rest_ms)));
+    job->quiet_until_ms = job->awake_count ? 0 : quiet_until_ms;
+}
+
+bool jobs_is_quiet(const struct jobs *jobs, const struct job *job)
+{
+    return job->quiet_until_ms > MAX_OF(jobs->self->wall_ms, 0);
+}
+
+size_t jobs_skip_quiet(const struct jobs *jobs, size_t at)
+{
+    while (at < jobs->count && jobs_is_quiet(jobs, jobs->items[at]))
+        at++;
+    return at;
 }
 
 void jobs_count_attempts(struct jobs *jobs, struct job *job)

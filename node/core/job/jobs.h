@@ -298,6 +298,7 @@ struct job {
     struct table_job *row; // borrowed from the job table; NULL while the job is deleted
     // Borrowed. Set only in a temporary job that represents a retired schedule (ingest/retired_schedules.h).
     const struct definition *former;
+    int64_t quiet_until_ms;   // see jobs_is_quiet()
     uint32_t index;           // position in jobs.by_index and id in the timer heap
     uint32_t run_count;       // number of this job incarnation's runs on this node (run/local_runs.h)
     uint32_t excess_attempts; // its part of jobs.excess_attempts
@@ -391,7 +392,12 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 // Has the next rounds of housekeeping look at the job. Call when its state changes; schedule_job() does.
 void jobs_wake(struct jobs *jobs, struct job *job);
 // Ends a round for the job, and plans the next one `rest_ms` later, or at once if the job was woken recently.
-void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms);
+// Once it rests, the job is quiet up to the wall time `quiet_until_ms`, which may be 0.
+void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms, int64_t quiet_until_ms);
+// Returns true if the job is known to be healthy and idle (alerts/quiet_jobs.h).
+bool jobs_is_quiet(const struct jobs *jobs, const struct job *job);
+// Returns the first position in jobs->items from `at` on whose job is not quiet, or jobs->count.
+size_t jobs_skip_quiet(const struct jobs *jobs, size_t at);
 void jobs_count_attempts(struct jobs *jobs, struct job *job); // updates jobs->excess_attempts
 // Blames the job's definition for a crash until the end of the enclosing block. `job` may be NULL or deleted.
 #define JOBS_WORK_ON(jobs, job)                                                                              \
@@ -409,6 +415,11 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
 #define JOBS_FOR_EACH(index, jobs)                                                                           \
     for (size_t index = 0, index##_decoded = jobs_decoded_count(jobs); (index) < (jobs)->count;              \
          jobs_rewind_decoded(jobs, index##_decoded), (index)++)
+// Like JOBS_FOR_EACH, without the quiet jobs.
+#define JOBS_FOR_EACH_ACTIVE(index, jobs)                                                                    \
+    for (size_t index = jobs_skip_quiet(jobs, 0), index##_decoded = jobs_decoded_count(jobs);                \
+         (index) < (jobs)->count;                                                                            \
+         jobs_rewind_decoded(jobs, index##_decoded), (index) = jobs_skip_quiet(jobs, (index) + 1))
 // The two halves of JOBS_FOR_EACH, for other long loops. See table_job_cache_rewind().
 size_t jobs_decoded_count(const struct jobs *jobs);
 void jobs_rewind_decoded(const struct jobs *jobs, size_t count);

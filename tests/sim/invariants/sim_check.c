@@ -2,6 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "crdt/table_job_merge.h"
+#include "node/core/alerts/quiet_jobs.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
@@ -114,6 +115,19 @@ static void track_clones(struct sim *sim, struct sim_node *node)
         sim->check->cloned_ms = node->cloned_ms = node->clone->cloned_ms = sim->now_ms;
 }
 
+// `katydid status` and the alerts pass over quiet jobs, so none may have a problem. Checks one job per step.
+static void check_quiet_job(struct sim *sim, const struct sim_node *node)
+{
+    const struct jobs *jobs = &node->core->jobs;
+    const struct job *job = jobs->count ? jobs->items[sim->step_count % jobs->count] : NULL;
+    if (!job || !jobs_is_quiet(jobs, job))
+        return;
+    if (!quiet_until_ms(jobs, job))
+        sim_fail(sim, "%s changed %s without waking it", node->identity->name, job->name);
+    else if (api_job_state(&node->core->api, job, 0).health.summary.state != HEALTH_OK)
+        sim_fail(sim, "%s passes over %s, which is not healthy", node->identity->name, job->name);
+}
+
 void sim_check_stepped(struct sim *sim, struct sim_node *node)
 {
     if (!node->core)
@@ -130,6 +144,7 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
     if (node->core->jobs.count > sim->jobs->name_count)
         sim_fail(sim, "%s has jobs that were never defined", node->identity->name);
     sim_ownership_stepped(sim, node);
+    check_quiet_job(sim, node);
 }
 
 // --- start requests, denials and starts ---
