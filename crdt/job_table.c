@@ -505,8 +505,9 @@ static void prune_requests(struct table *table)
 
 void table_prune(struct table *table, int64_t wall_ms)
 {
-    table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
-    if (!table->pruning) {
+    const int64_t hour_ms = wall_ms - wall_ms % HOUR_MS;
+    if (hour_ms > table->pruned_ms || (!table->pruning && table->jobs.count <= TABLE_PRUNE_COUNT)) {
+        table->pruned_ms = MAX_OF(table->pruned_ms, hour_ms);
         prune_requests(table);
         table->pruning = tree_find_first(&table->jobs);
     }

@@ -104,7 +104,7 @@ void table_recheck(struct table *table, const struct authority_log *log);
 // Drops expired transient jobs, run requests and pauses a day after they end, and superseded records older
 // than 35 days. The time is rounded down to the hour so that nodes with slightly different clocks agree. Call
 // at startup and every few minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call
-// again soon while `pruning` is set.
+// again soon while `pruning` is set. A table with more jobs than that is examined only once per hour.
 void table_prune(struct table *table, int64_t wall_ms);
 
 // --- queries ---
