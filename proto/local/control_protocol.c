@@ -31,6 +31,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_JOB_TEXT(43, struct control_request, after),
     CODEC_ANY(59, struct control_request, paused),
     CODEC_ANY(700, struct control_request, graph),
+    CODEC_ANY(732, struct control_request, overview),
     CODEC_ANY(44, struct control_request, replicas),
     CODEC_INSTANT(70, struct control_request, until_ms),
     CODEC_ANY(60, struct control_request, without_jobs),

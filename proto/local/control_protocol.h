@@ -102,6 +102,8 @@ enum control_request_kind {
 // only the agent's user may make them.
 bool control_is_unprivileged(enum control_request_kind kind);
 
+enum { CONTROL_OVERVIEW_NEXT_COUNT = 2 };
+
 struct control_request {
     enum control_request_kind kind;
     const char *job; // "namespace/name", or ""
@@ -118,6 +120,9 @@ struct control_request {
     const char *search, *node, *after; // may be NULL
     bool conflicts, paused, graph, replicas;
     bool without_jobs;
+    // CONTROL_STATUS omits the table digest. CONTROL_JOBS may omit all jobs but the unhealthy, the retrying
+    // and the CONTROL_OVERVIEW_NEXT_COUNT that are due next.
+    bool overview;
     bool tasks, chunks;
     uint32_t task;
     bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good

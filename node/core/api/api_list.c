@@ -46,8 +46,10 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
     // Ask peers about all jobs, even if the client wants only failed ones, to keep the latest outcomes
-    // current.
-    answer->failed = false;
+    // current. An overview shows none of a healthy job.
+    answer->failed = answer->is_overview = request->overview;
+    for (size_t i = 0; i < COUNT_OF(list->next_ms); i++)
+        list->next_ms[i] = INT64_MAX;
     snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
     for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)
         list->search[i] = ascii_upper(request->search[i]);
@@ -145,6 +147,45 @@ static void filter_by_due(struct step *step, const struct job *job)
         heap_set(&step->list->soonest, job->index, next_ms);
 }
 
+// Adds the job's due time to the earliest ones found so far. Returns false if it is not among them.
+static bool add_next(struct step *step, const struct job *job)
+{
+    int64_t *next_ms = step->list->next_ms;
+    const int64_t due_ms = api_job_next_ms(step->api, job);
+    size_t at = CONTROL_OVERVIEW_NEXT_COUNT - 1;
+    struct owner_rank rank;
+    step->api->self->effort.scores += LIST_NEXT_SCORES;
+    if (!due_ms || due_ms >= next_ms[at])
+        return false;
+    owner_rank(step->api->jobs, job, NULL, 0, &rank);
+    if (!rank.count || rank.none_eligible)
+        return false;
+    for (; at > 0 && next_ms[at - 1] > due_ms; at--)
+        next_ms[at] = next_ms[at - 1];
+    next_ms[at] = due_ms;
+    return true;
+}
+
+static void filter_overview(struct step *step, const struct job *job)
+{
+    const struct api_job_state state = state_of(step, job);
+    const bool is_next = !state.is_paused && add_next(step, job);
+    if (is_next || health_is_bad(state.health.summary.state) || state.health.summary.retry_ms)
+        send_job(step, job);
+}
+
+// Returns the first position from `at` on whose job has to be examined. An overview passes over the quiet
+// jobs that are due too late for it.
+static size_t next_candidate(const struct step *step, size_t at)
+{
+    const struct jobs *jobs = step->api->jobs;
+    const int64_t last_ms = step->list->next_ms[CONTROL_OVERVIEW_NEXT_COUNT - 1];
+    while (step->answer->is_overview && at < jobs->count && jobs_is_quiet(jobs, jobs->items[at]) &&
+           jobs->items[at]->quiet_until_ms >= last_ms)
+        at++;
+    return at;
+}
+
 static void filter_job(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
@@ -153,6 +194,10 @@ static void filter_job(struct step *step, const struct job *job)
         (list->paused && !state_of(step, job).is_paused) || (list->graph && !is_in_graph(step, job)) ||
         !matches_owner(step, job))
         return;
+    if (step->answer->is_overview) {
+        filter_overview(step, job);
+        return;
+    }
     if (step->answer->at_ms) {
         filter_by_due(step, job);
         return;
@@ -191,7 +236,7 @@ static bool scan_jobs(struct step *step, uint64_t budget)
     uint64_t *scores = &step->api->self->effort.scores;
     size_t at = jobs_count_up_to(jobs, step->list->last);
     for (; at < jobs->count && work_of(step->api) < budget && !awaits_last_run(step);
-         at++, *scores += OWNER_JOB_SCORES) {
+         at = next_candidate(step, at + 1), *scores += OWNER_JOB_SCORES) {
         if (!jobs->items[at]->row || transient_is_job(jobs->items[at]->name))
             continue;
         step->list->tally.job_count++;

@@ -25,13 +25,15 @@ enum { SETTLING_POLL_MS = 20 };
 
 static void count_jobs(const struct api *api, struct control_status *status)
 {
-    JOBS_FOR_EACH (i, api->jobs) {
+    for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        if (job->row && !transient_is_job(job->name)) {
-            status->jobs++;
-            status->jobs_paused += job->spec.is_paused;
-            status->jobs_owned += job->ownership.role == OWNER_STATE_OWNER;
-        }
+        const bool is_quiet = jobs_is_quiet(api->jobs, job);
+        const bool is_listed = is_quiet || (job->row && !transient_is_job(job->name));
+        status->jobs += is_listed;
+        status->jobs_owned += is_listed && job->ownership.role == OWNER_STATE_OWNER;
+        if (is_quiet)
+            continue;
+        status->jobs_paused += is_listed && job->spec.is_paused;
         for (size_t k = 0; k < job->pending.count; k++)
             status->queued += job->pending.items[k].cause == FRAME_QUEUED || job->pending.items[k].entry;
     }
@@ -43,6 +45,7 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
 {
     struct answer *answer = answer_new(api->answers, client, request);
     answer->failed = true;
+    answer->is_overview = request->overview;
     answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
     api_status_ask(api, answer);
 }
@@ -150,8 +153,8 @@ void api_status_done(struct api *api, struct answer *answer)
         .voters = view.voters,
     };
     // Hashing the job table is slow, so skip it if the client asked only for local status, as CLI commands do
-    // before they sign a change.
-    if (!answer->local)
+    // before they sign a change, or for an overview.
+    if (!answer->local && !answer->is_overview)
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);

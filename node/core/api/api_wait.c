@@ -54,7 +54,7 @@ static const struct run_request *find_uncancelled(const struct api *api, const s
 static void list_transient(struct api *api, uint64_t client)
 {
     const size_t count = fleet_is_worker(api->fleet, &api->self->id) ? 0 : api->jobs->count;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = jobs_skip_quiet(api->jobs, 0); i < count; i = jobs_skip_quiet(api->jobs, i + 1)) {
         const struct job *job = api->jobs->items[i];
         const struct run_request *request =
             job->row && transient_is_job(job->name) ? find_uncancelled(api, job) : NULL;

@@ -91,7 +91,7 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct problem
     const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
     const struct job **others = NULL;
     size_t count = 0, capacity = 0;
-    JOBS_FOR_EACH (i, api->jobs) {
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (!job->row || transient_is_job(job->name) ||
             (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
@@ -115,7 +115,7 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct problem
 // elsewhere, or have no eligible node.
 static void find_missing_features(const struct api *api, struct problem_list *found)
 {
-    JOBS_FOR_EACH (i, api->jobs) {
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         bool is_for_all = job->spec.is_per_node || job->spec.fanout_kind == SPREAD_ROLLING;
         if (!job->row || !is_for_all || job->spec.runs_anywhere || job->problem ||
@@ -160,7 +160,7 @@ static struct reason check_secret(const struct api *api, const struct job *job, 
 // Reports each job's first unusable secret, before a run is denied for it.
 static void find_missing_secrets(const struct api *api, struct problem_list *found)
 {
-    JOBS_FOR_EACH (i, api->jobs) {
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         if (!job->row || !job->row->active || job->spec.runs_anywhere || job->problem ||
             transient_is_job(job->name))

@@ -261,7 +261,7 @@ static void find_stalled(const struct api *api, struct problem_list *found)
 // Reports nodes that are online but have not answered our request to take over a job in time.
 static void find_silent(const struct api *api, struct problem_list *found)
 {
-    JOBS_FOR_EACH (i, api->jobs) {
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; k < job->takeover.peer_count; k++) {
             const struct job_takeover_peer *peer = &job->takeover.peers[k];
@@ -395,7 +395,7 @@ static void find_own(const struct api *api, struct problem_list *found)
 static void find_clock_behind(const struct api *api, struct problem_list *found)
 {
     int64_t until_ms = 0;
-    JOBS_FOR_EACH (i, api->jobs) {
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         for (size_t k = 0; job->ownership.role == OWNER_STATE_OWNER && k < job->trigger_count; k++)
             until_ms = MAX_OF(until_ms, fill_in_until_ms(api->ingest->schedule, &job->triggers[k]));

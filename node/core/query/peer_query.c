@@ -282,7 +282,8 @@ static void send_reply(struct ingest *ingest, const struct peer_query_incoming *
 }
 
 // Returns true if a reply to a status query must include the summary. For `katydid status`, a healthy job is
-// included only if it has had trouble lately, because a replica may not know yet that the trouble is over.
+// included only if it is retrying or has had trouble lately, because a replica may not know yet that the
+// trouble is over.
 static bool is_worth_reporting(const struct ingest *ingest, const struct message_query *message,
                                const struct health_summary *summary)
 {
@@ -290,7 +291,7 @@ static bool is_worth_reporting(const struct ingest *ingest, const struct message
         return summary->state != HEALTH_UNKNOWN;
     if (!message->failed)
         return summary->last_ms || summary->retry_ms;
-    return summary->bad_ms > ingest->self->wall_ms - ALERT_REMINDER_MS;
+    return summary->retry_ms || summary->bad_ms > ingest->self->wall_ms - ALERT_REMINDER_MS;
 }
 
 // Sends node `to` the health of the jobs that this node knows about, in as few messages as possible.
@@ -302,6 +303,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     JOBS_FOR_EACH (i, ingest->jobs) {
         const struct job *job = ingest->jobs->items[i];
         struct health_check check;
+        if (message->failed && jobs_is_quiet(ingest->jobs, job))
+            continue;
         if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0) ||
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;

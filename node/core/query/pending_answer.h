@@ -60,6 +60,7 @@ struct answer_list {            // filter and progress of a job listing (api/api
     // Indexes of the matching jobs that have not been sent to the client yet. Used only if the request's
     // at_ms is set.
     struct heap soonest;
+    int64_t next_ms[CONTROL_OVERVIEW_NEXT_COUNT]; // for an overview: the earliest due times sent, ascending
     struct control_tally tally;
     uint32_t sent_count;
 };
@@ -170,6 +171,7 @@ struct answer {
     uint32_t limit;
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
     bool only_replicas; // like `replicas`, but also for a job that runs on every node
+    bool is_overview;   // see control_request.overview
     bool has_run;       // for a LOGS request: true once the run has been chosen
     bool has_result;    // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result

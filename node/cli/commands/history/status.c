@@ -22,7 +22,7 @@
 
 enum {
     DAY_MS = 24 * 3600 * 1000,
-    NEXT_COUNT = 2,
+    NEXT_COUNT = CONTROL_OVERVIEW_NEXT_COUNT,
 };
 
 // ---- this node ----
@@ -155,6 +155,7 @@ static void fetch_jobs(struct overview *overview)
 {
     struct control_reply reply;
     client_send(&overview->client, &(struct control_request){.kind = CONTROL_JOBS,
+                                                             .overview = true,
                                                              .local = clock_now_ms() > overview->until_ms});
     while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
         const struct control_job *row = &reply.is.job;
@@ -320,9 +321,10 @@ int commands_status(const struct command_line *line)
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
     const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
+    const struct control_request request = {.kind = CONTROL_STATUS,
+                                            .overview = !command_line_has(line, "json")};
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(client_query(&client, &(struct control_request){.kind = CONTROL_STATUS},
-                                 CONTROL_REPLY_STATUS, &reply));
+    RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_STATUS, &reply));
     if (command_line_has(line, "json")) {
         json_t *object = reply_json(&reply, NULL);
         json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client.directory)));
