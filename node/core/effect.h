@@ -89,7 +89,8 @@ enum effect_query_kind {
     EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
     // Returns the history of the runs that were triggered by `cause`, such as a manual run request
     EFFECT_QUERY_CAUSE,
-    // Returns one row with the next `limit` names after `job` of jobs that have run history
+    // Returns one row with the next `limit` names after `job` of jobs that have run history. If `since_ms` is
+    // set, deleted history counts too, and a cursor does not.
     EFFECT_QUERY_JOBS,
     EFFECT_QUERY_IDS, // returns one row with the ids of the newest history records and output chunks of `job`
     // Returns one row with a hash of `job`'s record ids for each time window, for comparison with a peer

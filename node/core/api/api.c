@@ -102,6 +102,10 @@ static void add_summary(struct answer *answer, const struct event_row *row)
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)
 {
     struct answer *answer = answer_find(api->answers, query);
+    if (answer && answer->lists_disk && row->kind == EVENT_ROW_LIST) {
+        api_counts_listed(api, answer, row->is.list);
+        return;
+    }
     if (answer && row->kind == EVENT_ROW_LIST) {
         if (row->index == HISTORY_SEEK_ROW)
             history_seek_merge(&answer->seek, row->is.list);

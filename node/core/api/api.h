@@ -162,6 +162,8 @@ void api_batches(struct api *api, uint64_t client, const struct control_request 
 void api_batches_done(struct api *api, struct answer *answer); // the records of one chunk have arrived
 
 // api_counts.c
+void api_counts_listed(struct api *api, struct answer *answer,
+                       struct bytes names); // takes the disk's list row
 void api_counts(struct api *api, uint64_t client, const struct control_request *request);
 void api_counts_more(struct api *api, struct answer *answer); // assigns the next jobs, or ends the request
 // Passes one node's counts, an encoded CONTROL_REPLY_TALLY, on to the client.

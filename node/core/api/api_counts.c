@@ -2,17 +2,21 @@
 //
 // This node assigns each job to one of its replicas (run_counter.h), so no job is counted twice even if the
 // nodes disagree about the replicas. The counts are unsigned, and are used for display only.
+// A node without other members has all the history, so it counts only the jobs that its disk lists.
 #include "node/core/api/api.h"
 
 #include "crdt/job_table.h"
 #include "node/core/api/run_counter.h"
+#include "node/core/effect.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_window.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"
 #include "proto/record/transient_job.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct share {
@@ -60,7 +64,39 @@ static const struct table_job *next_counted(const struct api *api, const struct 
     return row;
 }
 
-void api_counts_more(struct api *api, struct answer *answer)
+static void list_more(struct api *api, struct answer *answer)
+{
+    struct effect_query query = {.kind = EFFECT_QUERY_JOBS,
+                                 .job = answer->searched,
+                                 .since_ms = MAX_OF(answer->since_ms, 1),
+                                 .limit = RUN_COUNTER_JOB_COUNT_MAX};
+    const bool may_continue = answer->has_more_jobs && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
+    answer->has_more_jobs = false;
+    if (may_continue)
+        (void)peer_query_node(api->ingest, answer, &query, &api->self->id);
+    else
+        answer_finish(api->answers, answer, 0);
+}
+
+void api_counts_listed(struct api *api, struct answer *answer, struct bytes names)
+{
+    struct share share = {.node = api->self->id};
+    struct control_reply reply = {.kind = CONTROL_REPLY_TALLY, .is.tally.match_count = !names.size};
+    for (size_t at = 0; at < names.size; at += strlen(answer->searched) + 1) {
+        snprintf(answer->searched, sizeof answer->searched, "%s", (const char *)names.data + at);
+        if (transient_is_job(answer->searched) || !jobs_row(api->jobs, answer->searched))
+            continue;
+        buffer_add(&share.jobs, answer->searched, strlen(answer->searched) + 1);
+        reply.is.tally.job_count++;
+    }
+    answer->has_more_jobs = names.size > 0;
+    answer_reply(api->answers, answer->client, &reply);
+    if (share.jobs.size)
+        send_share(api, answer, &share);
+    buffer_deinit(&share.jobs);
+}
+
+static void assign_more(struct api *api, struct answer *answer)
 {
     AUTO_FREE struct share *shares = base_alloc(RUN_COUNTER_JOB_COUNT_MAX, sizeof *shares);
     const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
@@ -83,11 +119,18 @@ void api_counts_more(struct api *api, struct answer *answer)
         answer_finish(api->answers, answer, 0);
 }
 
+void api_counts_more(struct api *api, struct answer *answer)
+{
+    (answer->lists_disk ? list_more : assign_more)(api, answer);
+}
+
 void api_counts(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
     struct control_reply total = {.kind = CONTROL_REPLY_TALLY};
-    for (const struct table_job *row = NULL; (row = next_counted(api, row));)
+    answer->lists_disk = answer->has_more_jobs = api->self->directory.nodes.count == 1;
+    total.is.tally.job_count = answer->lists_disk; // the list stands for one uncounted job until it has ended
+    for (const struct table_job *row = NULL; !answer->lists_disk && (row = next_counted(api, row));)
         total.is.tally.job_count++;
     answer_reply(api->answers, client, &total);
     answer->since_ms = request->since_ms;

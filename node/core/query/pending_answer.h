@@ -172,8 +172,10 @@ struct answer {
     bool failed, duplicates, follow, local, replicas, owner_only, folds_last;
     bool only_replicas; // like `replicas`, but also for a job that runs on every node
     bool is_overview;   // see control_request.overview
-    bool has_run;       // for a LOGS request: true once the run has been chosen
-    bool has_result;    // for a LOGS request: the run's result is known
+    // For a COUNTS request: the jobs are taken from the disk's list, and that list may go on
+    bool lists_disk, has_more_jobs;
+    bool has_run;    // for a LOGS request: true once the run has been chosen
+    bool has_result; // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
     uint8_t result_polls;
     struct node_id executor; // for a LOGS request: the only node that may sign the output

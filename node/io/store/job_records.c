@@ -34,6 +34,9 @@ int job_records_names(struct result_set *set, const struct effect_query *query, 
 {
     static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
                                "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
+    static const char next_run[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 "
+                                   "UNION ALL SELECT MIN(job) FROM pruned WHERE job > ?1 "
+                                   "UNION ALL SELECT MIN(job) FROM omitted WHERE job > ?1)";
     char last[NAME_JOB_SIZE] = {0};
     CLEANUP(buffer_deinit) struct buffer names = {0};
     uint32_t count = 0;
@@ -42,7 +45,8 @@ int job_records_names(struct result_set *set, const struct effect_query *query, 
         return select_active(set, query);
     memcpy(last, query->job, MIN_OF(strlen(query->job), sizeof last - 1));
     while (!outcome) {
-        sqlite3_stmt *statement = database_prepare(set->database, next, SQL_VALUES(SQL_TEXT(last)));
+        sqlite3_stmt *statement =
+            database_prepare(set->database, query->since_ms ? next_run : next, SQL_VALUES(SQL_TEXT(last)));
         const char *name = database_next(set->database, statement, &outcome)
                                ? (const char *)sqlite3_column_text(statement, 0)
                                : NULL;
