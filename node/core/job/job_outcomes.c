@@ -21,6 +21,8 @@ void outcomes_reset(struct job *job)
 {
     free(job->outcomes.skips.reason);
     free(job->outcomes.nodes);
+    free(job->outcomes.retried);
+    free(job->outcomes.ended);
     job->outcomes = (struct job_outcomes){0};
 }
 
@@ -166,18 +168,26 @@ static enum ledger_status with_failure(enum ledger_status last, enum ledger_stat
 
 static bool is_same_run(const struct job_run_status *a, const struct job_run_status *b)
 {
-    return a->status != LEDGER_OPEN && attempts_key_compare(&a->key, &b->key) == 0;
+    return a && a->status != LEDGER_OPEN && attempts_key_compare(&a->key, &b->key) == 0;
+}
+
+static void keep_latest(struct job_run_status **latest, const struct job_run_status *record)
+{
+    if (!*latest)
+        *latest = base_alloc(1, sizeof **latest);
+    if (record->due_ms >= (*latest)->due_ms)
+        **latest = *record;
 }
 
 // Notes a failed attempt that is to be retried. The record that ended its run may have arrived first.
 static void add_retried(struct job *job, struct job_run_status attempt)
 {
     struct job_outcomes *outcomes = &job->outcomes;
-    struct job_run_status *ended = &outcomes->ended;
-    if (is_same_run(&outcomes->retried, &attempt))
-        outcomes->retried.status = MAX_OF(outcomes->retried.status, attempt.status);
-    else if (attempt.due_ms >= outcomes->retried.due_ms)
-        outcomes->retried = attempt;
+    struct job_run_status *ended = outcomes->ended;
+    if (is_same_run(outcomes->retried, &attempt))
+        outcomes->retried->status = MAX_OF(outcomes->retried->status, attempt.status);
+    else
+        keep_latest(&outcomes->retried, &attempt);
     if (is_same_run(ended, &attempt) && with_failure(ended->status, attempt.status) != ended->status) {
         ended->status = attempt.status;
         outcomes_add(job, ended->status, ended->due_ms, "");
@@ -195,10 +205,9 @@ static enum ledger_status end_run(const struct jobs *jobs, struct job *job, stru
     if (known == LEDGER_OPEN) // the run goes on, for example despite a bystander's skip record
         return last.status;
     last.status = with_failure(last.status, known);
-    if (is_same_run(&outcomes->retried, &last))
-        last.status = with_failure(last.status, outcomes->retried.status);
-    if (last.due_ms >= outcomes->ended.due_ms)
-        outcomes->ended = last;
+    if (is_same_run(outcomes->retried, &last))
+        last.status = with_failure(last.status, outcomes->retried->status);
+    keep_latest(&outcomes->ended, &last);
     return last.status;
 }
 

@@ -58,6 +58,8 @@ static void job_free(struct job *job)
     free(job->outcomes.skips.reason);
     free(job->batch_results);
     free(job->outcomes.nodes);
+    free(job->outcomes.retried);
+    free(job->outcomes.ended);
     free(job->path_warning);
     free(job->vote_problem);
     free(job->takeover.peers);

@@ -261,7 +261,7 @@ struct job_outcomes {
     enum reason_code unsummarized_why;
     // The latest failed attempt that was to be retried, and the latest record that ended a run. They give the
     // outcome of a run that is read from disk, in whichever order its records arrive.
-    struct job_run_status retried, ended;
+    struct job_run_status *retried, *ended; // owned; NULL if there is none
     struct job_skips skips;
     struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
     size_t node_count, node_capacity;
