@@ -1,6 +1,7 @@
 """Benchmarks large job tables and large idle fleets on real agents: command latency, and cost per job and per node."""
 import json
 import os
+import resource
 import time
 
 import control
@@ -87,6 +88,32 @@ def measure(table, rounds):
     for _ in range(rounds):
         measure_table(table, 10000, ("<= 0.8 s", "<= 0.1 s", "<= 0.2 s", "<= 0.3 s", ""))
     measure_table(table, 100000, ("<= 6 s", "", "", "", "<= 600 B"))
+
+
+def cost_of_idle_jobs(count):
+    """Returns an agent's idle CPU in ms per second, the CPU of `status` in ms, and the agent's PSS in MB."""
+    with Agents() as agents:
+        node = agents.first_node()
+        node.run("apply", *write_files(agents, count), *fleet.USER)
+        time.sleep(REST_SECONDS)
+        pids = (node.runner, node.network_process())
+
+        def cpu_ms():
+            return 1000 * (sum(map(running_seconds_of, pids)) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]))
+
+        begun_ms = cpu_ms()
+        time.sleep(IDLE_SECONDS)
+        rested_ms = cpu_ms()
+        node.run("status")
+        return (rested_ms - begun_ms) / IDLE_SECONDS, cpu_ms() - rested_ms, memory_of(pids)[1]
+
+
+def measure_idle_jobs(table, _rounds, count=100000):
+    """Compares a node with many jobs that are not due with one that has 100."""
+    ours, bare = cost_of_idle_jobs(count), cost_of_idle_jobs(100)
+    table.add(f"{count:,} idle jobs against 100: CPU a second", ours[0], bare[0], "ms", "<= 3")
+    table.add("  CPU of status", ours[1], bare[1], "ms", "<= 10")
+    table.add("  memory of one idle job", (ours[2] - bare[2]) * 2 ** 20 / count, None, "B", "<= 800 B")
 
 
 def add_waiting(agents, node, job_count, per_job, due_s):
