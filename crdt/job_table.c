@@ -75,6 +75,7 @@ void table_init(struct table *table)
     tree_init(&table->jobs, table_job_compare);
     tree_init(&table->requests, compare_request);
     tree_init(&table->requests_by_job, compare_request_by_job);
+    table->prunable_ms = INT64_MAX;
 }
 
 static void request_free(struct table_run_request *request)
@@ -163,6 +164,31 @@ static void drop_from_job(struct table *table, struct table_job *job, struct tab
     table_record_free(record);
 }
 
+// Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
+static int64_t old_ms(const struct table_record *record)
+{
+    if (!record->job || record->is_live)
+        return INT64_MAX;
+    bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
+    // A definition ages from the job's last edit, because runs that were due by then may still need it.
+    const struct table_record *active = record->job->active;
+    bool is_replaced =
+        record->kind == TABLE_RECORD_DEFINITION && active && active->incarnation == record->incarnation;
+    return is_waiting ? INT64_MAX
+                      : stamp_wall_ms(is_replaced ? active->stamp : record->stamp) + TABLE_OLD_MS + 1;
+}
+
+static void plan_pruning(struct table *table, const struct table_job *job)
+{
+    if (!job->records)
+        table->prunable_ms = 0;
+    for (const struct table_record *record = job->records; record; record = record->next) {
+        table->prunable_ms = MIN_OF(table->prunable_ms, old_ms(record));
+        if (record->expires_ms)
+            table->prunable_ms = MIN_OF(table->prunable_ms, record->expires_ms);
+    }
+}
+
 static void update_job(struct table *table, struct table_job *job)
 {
     table->existing_count -= job->incarnation % 2 == 1;
@@ -172,6 +198,7 @@ static void update_job(struct table *table, struct table_job *job)
     struct table_record *surplus;
     while ((surplus = table_job_find_surplus(job)))
         drop_from_job(table, job, surplus);
+    plan_pruning(table, job);
 }
 
 static void update_request(struct table *table, struct table_record *record)
@@ -450,15 +477,7 @@ static void drop(struct table *table, struct table_record *record)
 
 static bool is_old(const struct table *table, const struct table_record *record)
 {
-    if (!record->job || record->is_live)
-        return false;
-    bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
-    // A definition ages from the job's last edit, because runs that were due by then may still need it.
-    const struct table_record *active = record->job->active;
-    bool is_replaced =
-        record->kind == TABLE_RECORD_DEFINITION && active && active->incarnation == record->incarnation;
-    return !is_waiting &&
-           stamp_wall_ms(is_replaced ? active->stamp : record->stamp) < table->pruned_ms - TABLE_OLD_MS;
+    return old_ms(record) <= table->pruned_ms;
 }
 
 static bool is_expired(const struct table *table, const struct table_record *record)
@@ -489,6 +508,8 @@ static void prune_job(struct table *table, struct table_job *job)
     if (!job->records && !job->is_changed) {
         tree_remove(&table->jobs, &key);
         table_job_free(job);
+    } else {
+        plan_pruning(table, job);
     }
 }
 
@@ -505,10 +526,11 @@ static void prune_requests(struct table *table)
 
 void table_prune(struct table *table, int64_t wall_ms)
 {
-    const int64_t hour_ms = wall_ms - wall_ms % HOUR_MS;
-    if (hour_ms > table->pruned_ms || (!table->pruning && table->jobs.count <= TABLE_PRUNE_COUNT)) {
-        table->pruned_ms = MAX_OF(table->pruned_ms, hour_ms);
+    table->pruned_ms = MAX_OF(table->pruned_ms, wall_ms - wall_ms % HOUR_MS);
+    if (!table->pruning)
         prune_requests(table);
+    if (!table->pruning && table->prunable_ms <= table->pruned_ms) {
+        table->prunable_ms = INT64_MAX;
         table->pruning = tree_find_first(&table->jobs);
     }
     for (size_t i = 0; table->pruning && i < TABLE_PRUNE_COUNT; i++) {

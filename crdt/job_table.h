@@ -45,6 +45,7 @@ struct table {
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
     int64_t pruned_ms;         // wall time of the last pruning; records that had expired by then are rejected
+    int64_t prunable_ms;       // wall time before which no job has anything to prune
     struct table_job *pruning; // next job for table_prune() to examine, or NULL once it has examined all jobs
     // The batch of records whose shared signature was verified last. It is cached because such records
     // usually arrive together.
@@ -104,7 +105,7 @@ void table_recheck(struct table *table, const struct authority_log *log);
 // Drops expired transient jobs, run requests and pauses a day after they end, and superseded records older
 // than 35 days. The time is rounded down to the hour so that nodes with slightly different clocks agree. Call
 // at startup and every few minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call
-// again soon while `pruning` is set. A table with more jobs than that is examined only once per hour.
+// again soon while `pruning` is set.
 void table_prune(struct table *table, int64_t wall_ms);
 
 // --- queries ---
