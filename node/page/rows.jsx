@@ -39,6 +39,7 @@ export const RunTable = ({ runs, hasJob }) => (
 function describeEntry(entry) {
     if (entry.state === "running") return <>started <Relative atMs={entry.start_ms} /></>;
     if (entry.awaits_votes) return "for a majority of the voters";
+    if (entry.waits_for) return `for ${entry.waits_for}`;
     if (entry.group) return `for the group ${entry.group}`;
     const span = `for ${duration(entry.state === "frozen" ? entry.frozen_ms : entry.waited_ms)}`;
     return <>{span}{entry.behind && <> behind <JobLink job={entry.behind} /></>}</>;

@@ -36,6 +36,7 @@ static void add_entry(struct queues *queues, const struct control_queue_entry *e
     copy->node = node->queue.node;
     copy_text(&queues->arena, &copy->job);
     copy_text(&queues->arena, &copy->behind);
+    copy_text(&queues->arena, &copy->waits_for);
     node->count++;
 }
 

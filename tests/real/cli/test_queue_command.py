@@ -38,6 +38,17 @@ class Queues(fleet_case.FleetCase):
     def turn(self, job):
         return next((run for node in self.one.ask("queue")["items"] for run in node["runs"] if run["job"] == job), None)
 
+    def test_backlog_is_shown_with_what_it_waits_for(self):
+        self.start()
+        self.request_run("backup", node="one")
+        for _ in range(2):
+            self.one.run("run", "backup")
+        fleet.wait_until(lambda: self.one.run("queue").stdout.count("the job's earlier runs") == 2, 30, "both wait")
+        runs = self.one.ask("queue")["items"][0]["runs"]
+        self.assertEqual([run["waits_for_code"] for run in runs], [None, "waits_for_turn", "waits_for_turn"])
+        self.release("backup")
+        fleet.wait_until(lambda: len(self.one.ended("backup", "ok")) == 3, 30, "three requests give three runs")
+
     def test_run_queued_on_one_node_is_shown_on_all(self):
         self.start()
         self.join("--slots", "1", "--queue", "fifo")

@@ -95,15 +95,15 @@ class StepValues(fleet_case.FleetCase):
         os.kill(network, signal.SIGKILL)
         self.assertEqual(fleet.wait_until(self.written, 60, "down has run"), ["before after"])
 
-    def test_default_rate_follows_the_upstream_schedule(self):
+    def test_dependent_jobs_get_no_rate_and_a_low_one_is_warned_of(self):
         one = self.fleet.first_node()
         one.add("fetch", "--every", "1h", "--catch-up", "all:7d", "--", "true")
         one.add("load", "--after", "fetch", "--", "true")
-        self.assertIn("rate: 170\n", one.run("export").stdout)
+        self.assertNotIn("rate:", one.run("export").stdout)
         jobs = ("katydid: 1\njobs:\n  a: {after: b, shell: x}\n  b: {after: c, shell: x}\n"
                 "  c: {every: 1m, shell: x}\n  d: {after: c, rate: 5, shell: x}\n")
         self.assertIn("the rate of d is 5", one.run("apply", "-", *fleet.USER, stdin=jobs).stderr)
-        self.assertEqual(one.run("export").stdout.count("rate: 120\n"), 2)
+        self.assertEqual(one.run("export").stdout.count("rate:"), 1)
         self.assertIn("4 unchanged", one.run("apply", "-", *fleet.USER, stdin=jobs).stdout)
         self.assertIn("--rate: ", one.run("set", "load", "--rate", "0", status=fleet.USAGE).stderr)
         self.assertIn("requires an event", one.run("set", "fetch", "--rate", "1", status=fleet.USAGE).stderr)
