@@ -70,7 +70,7 @@ static void list_more(struct api *api, struct answer *answer)
                                  .job = answer->searched,
                                  .since_ms = MAX_OF(answer->since_ms, 1),
                                  .limit = RUN_COUNTER_JOB_COUNT_MAX};
-    const bool may_continue = answer->has_more_jobs && api->self->now_ms < answer->began_ms + RUN_COUNTER_MS;
+    const bool may_continue = answer->has_more_jobs && run_counter_has_time(api, answer);
     answer->has_more_jobs = false;
     if (may_continue)
         (void)peer_query_node(api->ingest, answer, &query, &api->self->id);
