@@ -135,11 +135,6 @@ static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
            open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
 }
 
-static bool is_only_node(const struct self *self)
-{
-    return !directory_next(&self->directory, directory_next(&self->directory, NULL));
-}
-
 // Returns true if records may be on their way that settle the row: a cancellation in a table sync, or the
 // outcome of an old cause, which only anti-entropy brings.
 static bool awaits_records(const struct pass *pass, const struct backlog_item *item)
@@ -150,7 +145,7 @@ static bool awaits_records(const struct pass *pass, const struct backlog_item *i
         return sync_may_concern(pass->schedule->net, stamp_wall_ms(row->stamp), item->added_ms);
     if (!pass->state && self->wall_ms > row->last_ms && self->wall_ms < row->last_ms + EXPIRING_MS)
         return true; // another node may have claimed it at the last moment
-    if (self->wall_ms <= row->expires_ms || pass->job->spec.is_per_node || is_only_node(self))
+    if (self->wall_ms <= row->expires_ms || pass->job->spec.is_per_node || self->directory.nodes.count == 1)
         return false;
     return catch_up_is_running(pass->schedule->ledger) ||
            (row->last_ms > row->expires_ms &&

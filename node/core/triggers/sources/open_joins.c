@@ -303,7 +303,8 @@ static int64_t known_since_ms(const struct self *self, const struct job *job, co
     for (size_t i = 0; i < job->attempts.count; i++)
         if (job->attempts.items[i].settled_ms)
             since_ms = MIN_OF(since_ms, job->attempts.items[i].settled_ms);
-    return MAX_OF(since_ms, replica_for_ms < STORED_JOINS_SYNC_MS ? self->wall_ms - replica_for_ms : 0);
+    const bool is_syncing = self->directory.nodes.count > 1 && replica_for_ms < STORED_JOINS_SYNC_MS;
+    return MAX_OF(since_ms, is_syncing ? self->wall_ms - replica_for_ms : 0);
 }
 
 // Returns true if the key needs no further run, because the join has a record for it.
