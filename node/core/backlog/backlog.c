@@ -122,8 +122,10 @@ size_t backlog_count_ready(const struct backlog_lane *lane)
 
 static void write_row(struct backlogs *backlogs, enum effect_write_kind kind, const struct buffer *encoded)
 {
-    const struct effect_write write = {
-        .kind = kind, .class = EFFECT_WRITE_MUST, .can_wait = true, .value = buffer_view(encoded)};
+    const struct effect_write write = {.kind = kind,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .can_wait = kind != EFFECT_WRITE_BACKLOG,
+                                       .value = buffer_view(encoded)};
     outbox_write(&backlogs->jobs->self->outbox, &write);
 }
 

@@ -135,6 +135,13 @@ static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
            open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
 }
 
+// Returns true if the doubt is only about a peer that has just returned. The row then keeps its place.
+static bool is_briefly_in_doubt(const struct pass *pass, int64_t at_ms)
+{
+    return at_ms >= evidence_horizon_ms(pass->schedule->jobs, pass->job) &&
+           at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job);
+}
+
 // Returns true if records may be on their way that settle the row: a cancellation in a table sync, or the
 // outcome of an old cause, which only anti-entropy brings.
 static bool awaits_records(const struct pass *pass, const struct backlog_item *item)
@@ -201,6 +208,8 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
         return count_row(pass, row);
+    if (item->is_stored && is_briefly_in_doubt(pass, at_ms))
+        return waits(REASON_WAITS_FOR_RECORDS);
     if (!source->is_local && is_in_doubt(pass, row))
         return leaves(BACKLOG_SET_ASIDE);
     if (recovery_cancels_cause(schedule, job, row->stamp))

@@ -337,14 +337,14 @@ static void run_that_waits_for_a_condition_keeps_its_place(void **state)
 static void backlog_survives_an_edit_while_its_node_is_offline(void **state)
 {
     (void)state;
-    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
-        struct trial trial = begin(kind, 2, (struct sim_job){.node = "n2"});
+    for (unsigned i = 0; i < 2 * KIND_COUNT; i++) {
+        struct trial trial = begin(i % KIND_COUNT, 2, (struct sim_job){.node = "n2"});
         cause_runs(&trial, 8);
         sim_run(trial.sim, SECONDS(10));
         sim_node_kill(trial.sim->nodes[1]);
         trial.job.waits = &ON_OTHER;
         scenario_define(trial.sim->nodes[0], &trial.job);
-        sim_run(trial.sim, MINUTES(1));
+        sim_run(trial.sim, i < KIND_COUNT ? SECONDS(4) : MINUTES(1));
         sim_node_start(trial.sim->nodes[1]);
         sim_run(trial.sim, MINUTES(3));
         assert_in_order(&trial, 0, SIZE_MAX);
