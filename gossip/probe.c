@@ -319,7 +319,9 @@ static void search_relay(struct probe *probe, struct probe_pending *pending, uin
     uint64_t cost_ms = PROBE_SEARCH_MS;
     size_t first = (size_t)random_below(probe->random, members->count), asked = 0;
     pending->search_ms = 0;
-    if (!target || probe->backoff_ms || probe->searched_ms > now_ms + (PROBE_SEARCH_BURST - 1) * cost_ms)
+    if (!target || probe->backoff_ms ||
+        !rate_limiter_allows(&probe->searches, now_ms,
+                             (struct rate){cost_ms * 1000, PROBE_SEARCH_BURST * cost_ms * 1000}))
         return;
     for (size_t i = 0; i < members->count && asked < PROBE_SEARCH_COUNT_MAX; i++) {
         const struct members_node *node = members->nodes[(first + i) % members->count];
@@ -331,7 +333,7 @@ static void search_relay(struct probe *probe, struct probe_pending *pending, uin
     }
     if (!asked)
         return;
-    probe->searched_ms = MAX_OF(probe->searched_ms, now_ms) + cost_ms;
+    rate_limiter_charge(&probe->searches, now_ms, cost_ms * 1000);
     pending->deadline_ms = MAX_OF(pending->deadline_ms, now_ms + indirect_ms(probe, target, now_ms) * 2 / 3);
 }
 

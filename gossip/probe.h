@@ -22,6 +22,7 @@
 
 #include "gossip/members.h"
 #include "gossip/random.h"
+#include "proto/base/rate_limiter.h"
 
 enum {
     PROBE_HELPER_COUNT = 3,
@@ -103,8 +104,8 @@ struct probe {
     uint64_t next_ms;              // time of the next round-robin probe
     unsigned hurry_count;          // remaining probes at the pace of the lan profile
     uint64_t slow_ms;              // earliest time of the next round-robin probe of a slow member
-    uint64_t searched_ms;          // the searches so far have used up the allowance until this time
-    struct node_id *order;         // owned; shuffled probe order of the current round
+    struct rate_limiter searches;
+    struct node_id *order; // owned; shuffled probe order of the current round
     size_t order_count;
     size_t order_capacity;
     size_t order_next;

@@ -237,7 +237,7 @@ static void open_runner(struct runner *runner, int directory, struct background_
     runner->options = &OPTIONS;
     runner->dir = (struct agent_dir){.directory = directory, .runner = directory, .net = -1, .lock = -1};
     runner->sync_at_ms = runner->report_at_ms = UINT64_MAX;
-    runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
+    runner->start_limiter = (struct rate_limiter){0};
     runner->durable.sync = sync;
     runner->preflight.child = &runner->child;
     zone_files_init(&runner->zones);

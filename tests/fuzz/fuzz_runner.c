@@ -122,7 +122,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     sim_authorize_create_files(fleet, &fleet->identities[0], directory);
     AUTO_FREE struct world *world = base_alloc(1, sizeof *world);
     struct script *script = &world->script;
-    world->runner.tokens = CHECK_RATE_BURST * UINT64_C(1000);
+    world->runner.start_limiter = (struct rate_limiter){0};
     zone_files_init(&world->runner.zones);
     world->sender = (struct script_sender){
         .script = script, .runner = &world->runner, .deliver = deliver, .context = &world->runner.verified};

@@ -108,7 +108,7 @@ static bool try_start(struct test_runner *runner, const struct start *start)
 {
     static const uint8_t boot[BOOT_ID_SIZE] = {1};
     struct trial *trial = runner->trial;
-    uint64_t tokens = 1000, tokens_at_ms = 0;
+    struct rate_limiter start_limiter = {0};
     const struct check_context context = {.verified = &runner->verified,
                                           .zones = &runner->zones,
                                           .replay_guard = &runner->replay_guard,
@@ -118,8 +118,7 @@ static bool try_start(struct test_runner *runner, const struct start *start)
                                           .accounts = &runner->accounts,
                                           .boot = boot,
                                           .wall_ms = TRIAL_NOW_MS,
-                                          .tokens = &tokens,
-                                          .tokens_at_ms = &tokens_at_ms};
+                                          .starts = &start_limiter};
     const struct frame_start frame = frame_of(runner, start);
     const struct fact *cause = start->cause ? start->cause : start->definition;
     struct check check;

@@ -40,14 +40,12 @@ bool worker_may_send(struct fleet *fleet, const struct node_id *node, enum worke
 
 bool worker_is_within_rate(struct fleet *fleet, const struct node_id *worker, bool is_output, size_t size)
 {
-    const uint64_t second_us = 1000000, now_us = fleet->self->now_ms * 1000;
+    const uint64_t second_us = 1000000;
     const uint64_t rate = is_output ? WORKER_OUTPUT_BYTES_PER_S : WORKER_RUN_BYTES_PER_S;
     struct worker_refusal *entry = worker_refusals_get(fleet, worker);
-    const uint64_t paid_us = MAX_OF(entry->paid_us[is_output], now_us) + size * second_us / rate;
-    if (paid_us > now_us + WORKER_BURST_S * second_us) {
-        entry->throttled_ms = fleet->self->now_ms;
-        return false;
-    }
-    entry->paid_us[is_output] = paid_us;
-    return true;
+    if (rate_limiter_consume(&entry->limiters[is_output], fleet->self->now_ms,
+                             (struct rate){size * second_us / rate, WORKER_BURST_S * second_us}))
+        return true;
+    entry->throttled_ms = fleet->self->now_ms;
+    return false;
 }

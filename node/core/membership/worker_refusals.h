@@ -5,6 +5,7 @@
 
 #include "node/core/membership/worker_rules.h"
 #include "proto/base/name_validation.h"
+#include "proto/base/rate_limiter.h"
 
 enum {
     WORKER_REPORT_MS = 24 * 3600 * 1000, // how long `status` reports a refusal
@@ -21,7 +22,7 @@ struct worker_refusal {            // all times are monotonic, or 0 for never
     uint64_t first_ms, refused_ms; // the first and the latest such refusal
     char job[NAME_JOB_SIZE];       // a job that the worker spoke of although it does not run there, or ""
     uint64_t job_ms;
-    uint64_t paid_us[2]; // for runs and for output: until when the bytes received so far use up the rate
+    struct rate_limiter limiters[2]; // of the bytes of runs, and of output
     uint64_t throttled_ms;
 };
 

@@ -312,7 +312,7 @@ static void send_query(struct gateway_exchange *exchange)
     bytes_store(request->size, exchange->header, sizeof exchange->header);
     exchange->is_sent = true;
     exchange->sent_ms = now_ms(gateway);
-    gateway->paced_ms = MAX_OF(gateway->paced_ms, now_ms(gateway)) + GATEWAY_PACE_MS;
+    rate_limiter_charge(&gateway->limiter, now_ms(gateway), GATEWAY_PACE_MS * 1000ULL);
     if (socket >= 0 && uv_pipe_open(&exchange->pipe, socket))
         close(socket);
     if (uv_write(&exchange->write, (uv_stream_t *)&exchange->pipe, parts, COUNT_OF(parts), NULL))
@@ -358,7 +358,9 @@ static bool try_send(struct gateway_exchange *exchange, struct tally *tally)
     const struct gateway *gateway = exchange->gateway;
     bool is_finite = mode_of(exchange) == ROUTE_FINITE,
          is_full = is_finite && tally->active_count >= GATEWAY_ACTIVE_COUNT_MAX;
-    if (gateway->paced_ms > now_ms(gateway) + GATEWAY_BURST_COUNT * GATEWAY_PACE_MS)
+    const struct rate rate = {GATEWAY_PACE_MS * 1000ULL,
+                              GATEWAY_PACE_MS * 1000ULL * (GATEWAY_BURST_COUNT + 1)};
+    if (!rate_limiter_allows(&gateway->limiter, now_ms(gateway), rate))
         return false;
     if (is_full && tally->stuck && now_ms(gateway) >= tally->stuck->stuck_ms + TICK_MS)
         http_drop(tally->stuck->clients[0]);

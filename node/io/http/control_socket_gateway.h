@@ -12,6 +12,7 @@
 #define NODE_IO_HTTP_CONTROL_SOCKET_GATEWAY_H
 
 #include "node/io/http/route_table.h"
+#include "proto/base/rate_limiter.h"
 
 enum {
     GATEWAY_ACTIVE_COUNT_MAX = 12,
@@ -39,7 +40,7 @@ struct gateway {
     void *context;
     uv_timer_t timer;
     struct gateway_exchange *exchanges; // owned; oldest first
-    uint64_t paced_ms; // rate limiter's virtual time; each query advances it by GATEWAY_PACE_MS
+    struct rate_limiter limiter;        // each query costs GATEWAY_PACE_MS
 };
 
 void gateway_open(struct gateway *gateway, uv_loop_t *loop); // the caller sets `connect` and `context`

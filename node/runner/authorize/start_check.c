@@ -320,19 +320,6 @@ static int verify_attempt(struct check *check)
     return 0;
 }
 
-static bool consume_token(const struct check_context *context)
-{
-    const uint64_t one = 1000;
-    uint64_t passed_ms = MIN_OF(context->now_ms - *context->tokens_at_ms, UINT64_C(3600000));
-    uint64_t tokens = *context->tokens + passed_ms * CHECK_RATE_PER_SECOND;
-    *context->tokens_at_ms = context->now_ms;
-    *context->tokens = MIN_OF(tokens, CHECK_RATE_BURST * one);
-    if (*context->tokens < one)
-        return false;
-    *context->tokens -= one;
-    return true;
-}
-
 // Applies the slot limit of the signer's key. Every run takes at least one slot, so counting runs never
 // denies a start that the run queue allows.
 static int verify_key_slots(struct check *check)
@@ -368,7 +355,8 @@ static int rule_capacity(struct check *check)
         return check_deny(check, REASON_RUN_COUNT_LIMIT, LIMIT_RUNNING_COUNT_MAX);
     if (processes->count >= LIMIT_OPEN_COUNT_MAX)
         return check_deny(check, REASON_RESULT_BACKLOG);
-    if (!consume_token(check->context))
+    const struct rate overall = {CHECK_START_COST_US, (uint64_t)CHECK_RATE_BURST * CHECK_START_COST_US};
+    if (!rate_limiter_consume(check->context->starts, check->context->now_ms, overall))
         return check_deny(check, REASON_START_RATE_LIMIT, CHECK_RATE_PER_SECOND);
     return 0;
 }

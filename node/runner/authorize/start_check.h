@@ -30,6 +30,7 @@
 #include "node/runner/exec/zone_files.h"
 #include "node/runner/trust/ballot_box.h"
 #include "node/runner/trust/verified_records.h"
+#include "proto/base/rate_limiter.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -40,6 +41,7 @@ enum {
     CHECK_FRESH_MS = 2000,        // a START older than this is stale
     CHECK_RATE_PER_SECOND = 2000, // maximum starts per second, summed over all jobs
     CHECK_RATE_BURST = 4000,
+    CHECK_START_COST_US = 1000000 / CHECK_RATE_PER_SECOND,
 };
 
 #define CHECK_HOUR_MS (3600 * 1000LL)
@@ -61,9 +63,7 @@ struct check_context {
     int64_t wall_ms;
     uint64_t now_ms;
     uint64_t boottime_ns;
-    // tokens left in the bucket that limits the start rate, in thousandths of a token
-    uint64_t *tokens;
-    uint64_t *tokens_at_ms;
+    struct rate_limiter *starts; // of all jobs together
     bool allows_pause; // for check_eligibility() of a file trigger, which keeps watching during a pause
 };
 

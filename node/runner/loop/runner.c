@@ -212,8 +212,6 @@ static void init(struct runner *runner, const struct runner_options *options)
                              .store_version = options->store_version,
                              .listener = -1,
                              .requester = -1};
-    runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
-    runner->tokens_at_ms = clock_now_ms();
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
     runner->streams =

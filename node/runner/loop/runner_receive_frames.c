@@ -42,8 +42,7 @@ struct check_context runner_context(struct runner *runner)
                                   .wall_ms = clock_wall_ms(),
                                   .now_ms = clock_now_ms(),
                                   .boottime_ns = clock_boottime_ns(),
-                                  .tokens = &runner->tokens,
-                                  .tokens_at_ms = &runner->tokens_at_ms};
+                                  .starts = &runner->start_limiter};
 }
 
 static void try_start(struct runner *runner, const struct frame_start *start)

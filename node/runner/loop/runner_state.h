@@ -20,6 +20,7 @@
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
+#include "proto/base/rate_limiter.h"
 
 enum {
     RUNNER_BEAT_MS = 1000,
@@ -83,8 +84,7 @@ struct runner {
     struct gap gap;
     char refusal[FRAME_REASON_SIZE]; // reason to refuse starts, or "" if they are accepted
     uint64_t resume_after_ns;        // a RESUME frame sent before this time (ns since boot) is ignored
-    // Token bucket that limits the rate of starts: its level, and when it was last refilled
-    uint64_t tokens, tokens_at_ms;
+    struct rate_limiter start_limiter;
 
     // Owned; acknowledgements of received records, sent once the records are on disk
     struct verified_answer *answers;

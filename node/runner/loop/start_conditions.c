@@ -65,6 +65,6 @@ int start_check_conditions(struct runner *runner, struct check *check)
     check->rule = rule;
     // Return the token to the start rate limiter, so that runs waiting for a condition do not use up the
     // limit.
-    runner->tokens += 1000;
+    rate_limiter_refund(&runner->start_limiter, CHECK_START_COST_US);
     return CHECK_DENIED;
 }

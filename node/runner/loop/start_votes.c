@@ -20,7 +20,9 @@ int start_check_votes(struct runner *runner, struct check *check)
     ballot_box_draw(&runner->ballots, &check->ballot, random, clock_boottime_ns(), &ballot);
     child_send(&runner->child,
                &(struct frame){.kind = FRAME_BALLOT, .run = check->run, .data = buffer_view(&ballot)});
-    runner->tokens += 1000; // only the START that has the votes counts towards the rate limit
+    rate_limiter_refund(
+        &runner->start_limiter,
+        CHECK_START_COST_US); // only the START that has the votes counts towards the rate limit
     check->rule = FRAME_RULE_PENDING;
     return CHECK_DENIED;
 }

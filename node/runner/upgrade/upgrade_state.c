@@ -161,7 +161,9 @@ static void stream_section(struct wire *wire, struct streams_item *item)
     WIRE_BYTES(wire, item->settings.b);
     WIRE_NUMBER(wire, item->verified_ms, 8);
     WIRE_NUMBER(wire, item->rate, 4);
-    WIRE_NUMBER(wire, item->paid_ms, 8);
+    uint64_t paid_ms = item->limiter.paid_us / 1000;
+    WIRE_NUMBER(wire, paid_ms, 8);
+    item->limiter.paid_us = paid_ms * 1000;
     WIRE_NUMBER(wire, item->saved_count, 4);
     WIRE_BYTES(wire, item->drop_token.b);
     text(wire, item->drop_reason, sizeof item->drop_reason);

@@ -135,7 +135,7 @@ bool streams_register(struct streams *streams, struct verified_records *verified
 void streams_enable(struct streams_item *item, uint32_t rate)
 {
     if (rate != item->rate)
-        item->paid_ms = 0;
+        item->limiter = (struct rate_limiter){0};
     item->rate = rate;
     item->state = STREAMS_ENABLED;
     item->refusal[0] = '\0';
@@ -175,11 +175,13 @@ void streams_advance(struct streams *streams, uint64_t now_ms)
         if (item->state != STREAMS_ENABLED || !item->command.line_count || has_unstarted(item) ||
             item->open_count >= STREAMS_OPEN_COUNT_MAX)
             continue;
-        if (item->paid_ms >= now_ms + BURST_MS) {
+        const uint64_t cost_us =
+            HOUR_MS / item->rate * 1000ULL; // may exceed the burst, so one line more fits
+        if (!rate_limiter_consume(&item->limiter, now_ms,
+                                  (struct rate){cost_us, BURST_MS * 1000ULL + cost_us - 1})) {
             item->is_rate_limited = true;
             continue;
         }
-        item->paid_ms = MAX_OF(item->paid_ms, now_ms) + HOUR_MS / item->rate;
         item->offer_ms = item->return_count = 0;
         struct streams_line *line = APPEND(item->open, item->open_count, item->open_capacity);
         *line = (struct streams_line){.wall_ms = clock_wall_ms()};

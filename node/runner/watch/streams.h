@@ -15,6 +15,7 @@
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
 #include "node/runner/watch/stream_command.h"
+#include "proto/base/rate_limiter.h"
 
 enum {
     STREAMS_COUNT_MAX = 64,       // commands on one node
@@ -47,10 +48,10 @@ struct streams_item { // the stream of one job
 
     struct streams_line *open; // owned; the lines on offer, of which only the last may not have started
     size_t open_count, open_capacity;
-    uint32_t rate;         // lines per hour
-    uint64_t paid_ms;      // the time up to which the offered lines have used up the rate
-    uint64_t offer_ms;     // a line whose run did not start is offered again from this time
-    unsigned return_count; // such runs in a row
+    uint32_t rate;               // lines per hour
+    struct rate_limiter limiter; // of the offered lines
+    uint64_t offer_ms;           // a line whose run did not start is offered again from this time
+    unsigned return_count;       // such runs in a row
 
     struct hash drop_token; // identifies the record of dropped lines that is being written, or zero
     char drop_reason[FRAME_REASON_SIZE];

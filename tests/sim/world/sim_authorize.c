@@ -48,8 +48,7 @@ void sim_authorize_open(struct sim_runner *runner)
         journal->guard.disk_count_max = 2;
     }
     sim_processes_synced(runner); // opening a log syncs it
-    runner->real->tokens = CHECK_RATE_BURST * UINT64_C(1000);
-    runner->real->tokens_at_ms = sim_node_now_ms(runner->node);
+    runner->real->start_limiter = (struct rate_limiter){0};
 }
 
 void sim_authorize_close(struct sim_runner *runner)
@@ -102,7 +101,7 @@ static void deny(struct sim_runner *runner, const struct check *check)
     if (check->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
         sim_check_denied(runner->node->sim, runner->node, &denied);
     else
-        runner->real->tokens += 1000;
+        rate_limiter_refund(&runner->real->start_limiter, CHECK_START_COST_US);
     sim_runner_send(runner, &denied);
 }
 
@@ -194,8 +193,7 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
                                           .wall_ms = sim_node_wall_ms(node),
                                           .now_ms = sim_node_now_ms(node),
                                           .boottime_ns = sim_node_boottime_ns(node),
-                                          .tokens = &runner->real->tokens,
-                                          .tokens_at_ms = &runner->real->tokens_at_ms};
+                                          .starts = &runner->real->start_limiter};
     struct check check;
     int outcome = check_start(&check, &context, start);
     if (outcome == 0)

@@ -7,6 +7,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/watch/watchers_supervisor.h"
+#include "proto/base/rate_limiter.h"
 #include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_runner.h"
 
@@ -21,7 +22,7 @@ struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) tha
     struct ballot_box ballots;
     struct processes processes;
     struct parked_starts parked;
-    uint64_t tokens, tokens_at_ms;
+    struct rate_limiter start_limiter;
 };
 
 // Writes the runner's files of a node into an empty directory, as `katydid join` does.

@@ -316,7 +316,8 @@ static void output_of_a_worker_counts_uncompressed(void **state)
     assert_true(output_on_disk(sim->nodes[0]) > 0);
     struct core *peer = sim->nodes[0]->core;
     const struct worker_refusal *account = worker_refusals_get(&peer->fleet, &sim->nodes[1]->core->self.id);
-    assert_true(account->paid_us[1] / 1000 > peer->self.now_ms + SECONDS(5)); // 900 kB are worth 14 s
+    assert_true(account->limiters[1].paid_us / 1000 >
+                peer->self.now_ms + SECONDS(5)); // 900 kB are worth 14 s
     scenario_end(sim);
 }
 

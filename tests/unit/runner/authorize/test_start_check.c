@@ -34,7 +34,7 @@ struct world {
     struct processes processes;
     struct policy policies[2];
     struct account_cache accounts;
-    uint64_t tokens, tokens_at_ms;
+    struct rate_limiter start_limiter;
     struct check_context check;
     struct frame_start start;
 };
@@ -81,7 +81,6 @@ static int set_up(void **state)
     assert_true(verified_open(&world->verified, world->directory, &reason));
     support_envelope_deinit(&node);
     zone_files_init(&world->zones);
-    world->tokens = 1000000;
     world->check = (struct check_context){.verified = &world->verified,
                                           .boot = BOOT,
                                           .zones = &world->zones,
@@ -91,8 +90,7 @@ static int set_up(void **state)
                                           .accounts = &world->accounts,
                                           .wall_ms = NOW_MS,
                                           .boottime_ns = 2,
-                                          .tokens = &world->tokens,
-                                          .tokens_at_ms = &world->tokens_at_ms};
+                                          .starts = &world->start_limiter};
     feed_job(world, getpwuid(geteuid())->pw_name);
     *state = world;
     return 0;
@@ -144,7 +142,7 @@ static void add_runs(struct world *world, size_t count, enum processes_state sta
 static void starts_are_rate_limited(void **state)
 {
     struct world *world = *state;
-    world->tokens = 2000;
+    rate_limiter_charge(&world->start_limiter, 0, (CHECK_RATE_BURST - 2ULL) * CHECK_START_COST_US);
     assert_allowed(world);
     assert_allowed(world);
     assert_denied(world, 5, "started per second");
@@ -154,7 +152,9 @@ static void starts_are_rate_limited(void **state)
     assert_denied(world, 5, "started per second");
     world->check.now_ms += 3600000;
     assert_allowed(world);
-    assert_true(world->tokens <= CHECK_RATE_BURST * UINT64_C(1000));
+    rate_limiter_charge(&world->start_limiter, world->check.now_ms,
+                        (CHECK_RATE_BURST - 1ULL) * CHECK_START_COST_US);
+    assert_denied(world, 5, "started per second"); // the idle hour has saved one burst only
 }
 
 static void active_run_limit_denies_starts(void **state)
