@@ -116,6 +116,37 @@ def measure_idle_jobs(table, _rounds, count=100000):
     table.add("  memory of one idle job", (ours[2] - bare[2]) * 2 ** 20 / count, None, "B", "<= 800 B")
 
 
+def measure_steady(table, _rounds, pass_count=1440, sample_count=20):
+    """Compares the cost of a run in a new chain of five jobs with that after a day of one pass a minute."""
+    with Agents() as agents:
+        first = agents.first_node()
+        nodes = [first, agents.join("two", first), agents.join("three", first)]
+        marks = agents.path("marks")
+        open(marks, "wb").close()
+        for i in range(5):
+            trigger = ("--after", "step0") if i else ("--event", "go", "--rate", "4000")
+            first.add(f"step{i}", *trigger, "--shell", f"echo >> {marks}")
+        pids = [pid for node in nodes for pid in (node.runner, node.network_process())]
+
+        def run_passes(count, pause_s=0):
+            """Returns the CPU time in ms of one run, and the bytes that it adds to each node."""
+            cpu_s, memory_mb = sum(map(running_seconds_of, pids)), memory_of(pids)[1]
+            for _ in range(count):
+                wanted = os.path.getsize(marks) + 5
+                first.run("emit", "go")
+                time.sleep(pause_s)
+                fleet.wait_until(lambda: os.path.getsize(marks) >= wanted, 60, "the chain has run")
+            return ((sum(map(running_seconds_of, pids)) - cpu_s) * 1000 / (5 * count),
+                    (memory_of(pids)[1] - memory_mb) * 2 ** 20 / (5 * count * len(nodes)))
+
+        run_passes(5, 1)
+        new_ms = run_passes(sample_count, 1)[0]
+        run_passes(pass_count // 2)
+        held_bytes = run_passes(pass_count // 2)[1]
+        table.add(f"a run after {pass_count:,} passes against a new one", run_passes(sample_count, 1)[0], new_ms, "ms", "<= 1.25")
+        table.add("  memory that a run holds on a node", held_bytes, None, "B", "<= 100 B")
+
+
 def add_waiting(agents, node, job_count, per_job, due_s):
     times = [time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(due_s + i // 5)) + f".{i % 5 * 2}00Z" for i in range(per_job)]
     together, paths = 10000 // per_job, []
