@@ -513,8 +513,10 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     JOBS_WORK_ON(ingest->jobs, job);
-    if (job)
-        jobs_wake(ingest->jobs, job);
+    struct job *named =
+        subject ? jobs_find(ingest->jobs, subject->job) : NULL; // also for the tasks of other nodes
+    if (named)
+        jobs_wake(ingest->jobs, named);
     if (row->kind == EVENT_ROW_CURSOR)
         apply_cursor(ingest, row);
     else if (job && row->kind == EVENT_ROW_CLAIM)
