@@ -111,8 +111,10 @@ static bool may_hide_match(const struct api *api, const struct answer *answer,
     const struct run_filter *filter = &answer->search.filter;
     if (filter->kind == RUN_FILTER_NODE)
         return !node_id_equal(&node->id, &filter->node) && strcmp(node->name, answer->node) == 0;
+    // Records that are too old to be copied never meet in one store. For one job it is cheap to assume that.
     return filter->kind == RUN_FILTER_DUPLICATES && answer->seek.is_disputed &&
-           evidence_is_delivering(api->jobs, &node->id);
+           (answer->job[0] || answer->history_end.limit == HISTORY_NOT_COPIED ||
+            evidence_is_delivering(api->jobs, &node->id));
 }
 
 void api_search_seek_done(struct api *api, struct answer *answer)
