@@ -78,16 +78,20 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
     if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet) ||
-        takeovers->fleet->stall.state)
+        takeovers->fleet->stall.state || !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
     return member && takeovers->self->now_ms < member->confirmed_ms + fleet_returning_ms(takeovers->fleet);
 }
 
 // Returns true if this node must let go of a job for which it no longer ranks first. An owner normally keeps
-// the job until the takeover request arrives, but without links it never will.
+// the job until the takeover request arrives, but without links it never will. Nor do peers answer a node
+// that an edit has excluded, so it would never learn of a rival.
 static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 {
+    for (size_t i = 0; i < job->takeover.peer_count; i++)
+        if (!job->takeover.peers[i].answered && !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
+            return true;
     return job->ownership.role == OWNER_STATE_TAKING ||
            (job->ownership.role == OWNER_STATE_OWNER && takeovers->fleet->stall.has_no_links);
 }

@@ -491,6 +491,10 @@ static void resend(struct takeovers *takeovers, struct job *job, struct job_take
 void takeover_repeat(struct takeovers *takeovers, struct job *job)
 {
     takeover_drop(takeovers, job);
+    if (!jobs_may_own(takeovers->jobs, job, &takeovers->self->id)) { // no peer would answer
+        owner_enqueue(takeovers->jobs, job);
+        return;
+    }
     job->takeover.repeat_reason = TAKEOVER_REPEAT_RECORDS;
     takeover_start(takeovers, job);
 }

@@ -371,7 +371,7 @@ static void concurrent_operations_merge_to_a_working_job(void **state)
     size_t failed_count = 0;
     for (size_t i = 0; i < count; i++)
         failed_count += !run_case(&samples, first + i, count == 1);
-    static const size_t ONCE_FAILED[] = {448, 674, 699, 760, 792, 981, 1161, 1174};
+    static const size_t ONCE_FAILED[] = {448, 599, 674, 699, 760, 792, 981, 1161, 1174};
     for (size_t i = 0; !cases && i < COUNT_OF(ONCE_FAILED); i++)
         failed_count += !run_case(&samples, ONCE_FAILED[i], false);
     job_samples_deinit(&samples);
