@@ -8,10 +8,8 @@ static const struct command_option RUNS[] = {
     {"since", "TIME", .help = "show only runs that were due since this time, like 2h or yesterday 12:00"},
     {"limit", "N", .help = "maximum number of rows", .default_text = "20"},
     {"failed", NULL, .help = "show only runs that did not succeed"},
-    {"node", "NAME", .help = "show only the runs and tasks on this node; searches the last 2000 due times"},
-    {"duplicates", NULL,
-     .help = "show only due times that ran more than once, with all their runs; searches the last 2000 due "
-             "times, or --limit"},
+    {"node", "NAME", .help = "show only the runs and tasks on this node"},
+    {"duplicates", NULL, .help = "show only due times that ran more than once, with all their runs"},
     {"long", NULL, .help = "also show waiting time, resource usage and prediction error"},
 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/queues.h"
 #include "node/cli/output/print.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -75,4 +76,21 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
             COMMAND_NOT_FOUND,
             "there is no job and no run called %s; `katydid jobs` and `katydid runs` list them", ref->run);
     return COMMAND_DONE;
+}
+
+bool run_ref_find_waiting(struct client *client, struct run_ref *ref, struct run_id *ret_run)
+{
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    const struct control_request request = {.kind = CONTROL_QUEUE, .limit = QUEUES_LIMIT_MAX};
+    if (strlen(ref->run) != 2 * RUN_ID_SIZE || !queues_fetch(client, &request, &queues))
+        return false;
+    for (size_t i = 0; i < queues.entry_count; i++) {
+        const struct control_queue_entry *entry = &queues.entries[i];
+        if (!reason_code(entry->waits_for) || strcmp(print_hex(&entry->run, RUN_ID_SIZE).text, ref->run) != 0)
+            continue;
+        snprintf(ref->job, sizeof ref->job, "%s", entry->job);
+        *ret_run = entry->run;
+        return true;
+    }
+    return false;
 }

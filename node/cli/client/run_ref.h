@@ -20,5 +20,8 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
 // Finds the run whose id starts with ref->run. Fails if none or several match. The row is valid until the
 // next request.
 int run_ref_find(struct client *client, const struct run_ref *ref, struct control_run *ret_row) WARN_UNUSED;
+// Looks a whole run id up in the nodes' queues, since a run in a backlog has no history yet. If it is there,
+// sets ref->job and returns true.
+bool run_ref_find_waiting(struct client *client, struct run_ref *ref, struct run_id *ret_run);
 
 #endif

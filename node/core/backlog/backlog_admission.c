@@ -16,6 +16,7 @@
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence_id.h"
 
 #include <assert.h>
 
@@ -320,6 +321,25 @@ void backlog_admission_init(struct schedule *schedule, const struct backlog_sour
 {
     schedule->backlogs = (struct backlogs){.jobs = schedule->jobs, .admit = admit, .context = schedule};
     schedule->backlog_sources = sources;
+}
+
+void backlog_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
+{
+    const struct pass pass = {.schedule = schedule, .job = job};
+    for (size_t i = 0; job->backlog && backlog_is_responsible(job) && i < job->backlog->lane_count; i++) {
+        struct backlog_lane *lane = &job->backlog->lanes[i];
+        for (size_t k = lane->count; k-- > 0;) {
+            const struct backlog_row *row = &lane->head[k].row;
+            const struct occurrence_id occurrence = jobs_occurrence_id(job, &row->key);
+            const struct run_id id =
+                run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, 1);
+            if (run_id_equal(&id, run))
+                backlog_remove(
+                    &schedule->backlogs, lane, k,
+                    close_row(&pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START)).exit);
+        }
+    }
+    backlog_wake(&schedule->backlogs, job, 0);
 }
 
 // Returns true if the rows wait for their turn, or did so before a restart.

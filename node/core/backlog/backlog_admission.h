@@ -32,6 +32,8 @@ struct backlog_source {
 
 // Sets up `schedule->backlogs`. `sources` is indexed by enum backlog_kind, and must outlive the schedule.
 void backlog_admission_init(struct schedule *schedule, const struct backlog_source *const *sources);
+// Cancels the row that `katydid queue` shows with this run id, if there is one.
+void backlog_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
 // Call before an edit or deletion ends the job's schedule. If `may_continue`, the runs that wait only for
 // their turn are claimed under the old version. The others get a skip record, because the next schedule takes
 // only later causes.

@@ -246,6 +246,8 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
     size_t count = 0, capacity = 0;
     bool has_later = !is_fresh(schedule, request);
     if (!run_id_equal(&request->run, &(struct run_id){{0}})) {
+        if (job)
+            backlog_cancel(schedule, job, &request->run);
         cancel_run(schedule, name, job, &request->run);
         return;
     }

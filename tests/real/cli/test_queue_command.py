@@ -49,6 +49,19 @@ class Queues(fleet_case.FleetCase):
         self.release("backup")
         fleet.wait_until(lambda: len(self.one.ended("backup", "ok")) == 3, 30, "three requests give three runs")
 
+    def test_one_run_of_the_backlog_can_be_cancelled(self):
+        self.start()
+        gate = self.fleet.path("deploy")
+        self.one.add("deploy", "--event", "go", "--shell", f"until [ -e {gate} ]; do sleep 0.1; done")
+        for _ in range(6):
+            self.one.run("emit", "go")
+        last = fleet.wait_until(lambda: self.one.ask("queue")["items"][0]["runs"][5:], 30, "all are listed")
+        self.one.run("cancel", last[0]["run"])
+        fleet.wait_until(lambda: self.one.ended("deploy", "cancelled"), 30, "the run is cancelled")
+        self.release("deploy")
+        fleet.wait_until(lambda: len(self.one.ended("deploy", "ok")) == 5, 30, "the others run")
+        self.assertIsNone(self.turn("deploy"))
+
     def test_run_queued_on_one_node_is_shown_on_all(self):
         self.start()
         self.join("--slots", "1", "--queue", "fifo")

@@ -475,7 +475,7 @@ int commands_cancel(const struct command_line *line)
     struct control_run row = {0};
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(run_ref_resolve(&session.client, command_line_argument(line, 0), &ref));
-    if (ref.run[0]) {
+    if (ref.run[0] && !run_ref_find_waiting(&session.client, &ref, &row.run)) {
         RETURN_IF_ERROR(run_ref_find(&session.client, &ref, &row));
         snprintf(ref.job, sizeof ref.job, "%s", row.job);
     }
