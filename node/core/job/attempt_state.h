@@ -34,8 +34,7 @@ struct attempt_progress { // all zero for a new claim
     enum attempt_state state;
     enum attempt_hold hold;
     int64_t ready_ms;  // earliest Unix time at which it could have started; set once it is held or starting
-    int64_t caused_ms; // Unix time of its cause, by which the job's runs are ordered; 0 if it has no place in
-                       // that order
+    int64_t caused_ms; // Unix time of its cause, which orders the job's runs, or 0
     uint64_t held_ms;  // monotonic time since which `hold` has had its value
 };
 
