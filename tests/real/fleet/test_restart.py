@@ -117,14 +117,16 @@ class Restart(fleet_case.FleetCase):
         self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all", "--file-on", "create",
                      "--file-on", "remove", "--shell", f'echo "$KATYDID_FILE" >> {seen}')
         former, = fleet.wait_until(self.watchers, 30, "the path is watched")
+        pathlib.Path(folder, "0").touch()  # the inotify watch exists before the first scan has seen "gone"
+        fleet.wait_until(lambda: lines_of(seen), 60, "the first scan is saved")
         pathlib.Path(folder, "a").touch()
         processes.send(former, signal.SIGSTOP)  # ensure that only the new watcher sees the next change
         other = self.copy_program()
         self.restart_as(other)
         pathlib.Path(folder, "b").touch()
         os.unlink(f"{folder}/gone")
-        fleet.wait_until(lambda: len(lines_of(seen)) >= 3, 30, "all changes are reported")
-        self.assertEqual(sorted(lines_of(seen)), [f"{folder}/{name}" for name in ("a", "b", "gone")])
+        fleet.wait_until(lambda: len(lines_of(seen)) >= 4, 60, "all changes are reported")
+        self.assertEqual(sorted(lines_of(seen)), [f"{folder}/{name}" for name in ("0", "a", "b", "gone")])
         fleet.wait_until(lambda: [processes.executable_of(pid) for pid in self.watchers()] == [other], 30, "the old watcher has exited")
 
     def test_logs_are_followed_through_a_restart(self):
