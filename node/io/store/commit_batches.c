@@ -173,6 +173,21 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
     return outcome;
 }
 
+static int sweep_slice(struct commit *commit, uint64_t size_max_bytes)
+{
+    uint64_t dropped = 0;
+    int outcome = transaction_begin(&commit->transaction);
+    if (!outcome)
+        outcome = prune_sweep(commit->database, &commit->sweep, size_max_bytes, &dropped);
+    if (!outcome && dropped)
+        outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
+                               SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
+    outcome = dropped ? transaction_end(&commit->transaction, outcome, false) : end_batch(commit, outcome);
+    if (!outcome)
+        outcome = report_space(commit, size_max_bytes);
+    return outcome ? outcome : limit_wal(commit);
+}
+
 // Enforces the size limit. On a full disk the last limit stays in force: otherwise mandatory writes would
 // take up any space that is freed, and the disk would stay full for good.
 static int sweep_if_due(struct commit *commit)
@@ -184,19 +199,14 @@ static int sweep_if_due(struct commit *commit)
         (is_full || commit->unswept < COMMIT_SWEEP_COUNT))
         return 0;
     const uint64_t size_max_bytes = is_full ? last_bytes : size_limit_bytes(commit);
-    uint64_t dropped = 0;
     commit->unswept = 0;
     commit->unswept_bytes = 0;
-    int outcome = transaction_begin(&commit->transaction);
-    if (!outcome)
-        outcome = prune_sweep(commit->database, &commit->sweep, size_max_bytes, &dropped);
-    if (!outcome && dropped)
-        outcome = database_run(commit->database, "UPDATE state SET dropped = dropped + ?1, dropped_at = ?2",
-                               SQL_VALUES(SQL_NUMBER(dropped), SQL_NUMBER(clock_wall_ms())));
-    outcome = dropped ? transaction_end(&commit->transaction, outcome, false) : end_batch(commit, outcome);
-    if (!outcome)
-        outcome = report_space(commit, size_max_bytes);
-    return outcome ? outcome : limit_wal(commit);
+    commit->sweep.change_max_bytes = commit->budget.wal_bytes;
+    int outcome;
+    do
+        outcome = sweep_slice(commit, size_max_bytes);
+    while (!outcome && commit->sweep.is_urgent);
+    return outcome;
 }
 
 static int commit_part(struct commit *commit, struct request_list *writes)

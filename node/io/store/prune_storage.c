@@ -296,21 +296,31 @@ static int shorten(struct database *database, const struct share *share, size_t 
     return outcome;
 }
 
+static bool must_commit(struct database *database, const struct prune_progress *progress)
+{
+    return progress->change_max_bytes && database_changes_exceed(database, progress->change_max_bytes);
+}
+
 // Shortens the longest histories that have more than `long_count` items, so that a frequent job does not
 // displace the runs of a daily one.
-static int shorten_longest(struct database *database, int64_t long_count, size_t *ret_count)
+static int shorten_longest(struct database *database, const struct prune_progress *progress,
+                           int64_t long_count, size_t *ret_count)
 {
     static const char largest[] =
         "SELECT job, COUNT(*), COUNT(*) AS items FROM item GROUP BY job ORDER BY items DESC";
     struct shares shares = {0};
     int outcome = find_largest(database, largest, &shares);
-    for (size_t i = 0; !outcome && i < shares.count && shares.items[i].count > long_count; i++)
+    for (size_t i = 0; !outcome && i < shares.count && shares.items[i].count > long_count; i++) {
         outcome = shorten(database, &shares.items[i], ret_count);
+        if (*ret_count && must_commit(database, progress))
+            break;
+    }
     free(shares.items);
     return outcome;
 }
 
-static int drop_oldest_items(struct database *database, int64_t count_max, size_t *ret_count)
+static int drop_oldest_items(struct database *database, const struct prune_progress *progress,
+                             int64_t count_max, size_t *ret_count)
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED " AND " ENDED
                               " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
@@ -321,9 +331,11 @@ static int drop_oldest_items(struct database *database, int64_t count_max, size_
     while (count < BATCH_COUNT && database_next(database, statement, &outcome))
         series_read(statement, &listed[count++]);
     sqlite3_reset(statement);
-    for (size_t i = 0; i < count && !outcome; i++)
-        outcome = drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[i])), HISTORY_BY_SIZE);
-    *ret_count = count;
+    size_t done = 0;
+    for (; done < count && !outcome && !(done && must_commit(database, progress)); done++)
+        outcome =
+            drop_items(database, SERIES_ITEMS, SQL_VALUES(SERIES_VALUES(&listed[done])), HISTORY_BY_SIZE);
+    *ret_count = done;
     return outcome;
 }
 
@@ -379,21 +391,21 @@ static int drop_largest(struct database *database, const struct prune_progress *
     if (!outcome && is_history && progress->has_many_tasks)
         outcome = drop_oldest_tasks(database, count);
     if (!outcome && !*count && is_history)
-        outcome = shorten_longest(database, 2 * batch_count, count);
+        outcome = shorten_longest(database, progress, 2 * batch_count, count);
     // If 3/4 of the items must stay, deleting the rest would erase the other jobs' history and gain little.
     if (!outcome && !*count)
         outcome = database_number(database, pinned, NULL, &is_pinned);
     const bool has_little_output = (uint64_t)output_bytes < used / 8;
     if (!outcome && !*count && has_little_output && !is_pinned)
-        outcome = drop_oldest_items(database, batch_count, count);
+        outcome = drop_oldest_items(database, progress, batch_count, count);
     if (!outcome && !*count && !(has_little_output && is_pinned))
         outcome = drop_oldest_output(database, (batch_count + 7) / 8, count);
     if (!outcome && !*count && !is_pinned)
-        outcome = drop_oldest_items(database, batch_count, count);
+        outcome = drop_oldest_items(database, progress, batch_count, count);
     return outcome;
 }
 
-// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4; below 15/16, one
+// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4, one
 // slice per call. This function runs again before another 1/8 has been written (COMMIT_SWEEP_PART), so the
 // file stays within the limit.
 static int enforce_size_limit(struct database *database, struct prune_progress *progress,
@@ -405,7 +417,8 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
     if (!outcome && !progress->is_unfinished && used > size_max_bytes / 8 * 7) {
         int64_t has_many_tasks = 0;
         outcome = database_number(database, many_tasks, NULL, &has_many_tasks);
-        *progress = (struct prune_progress){.is_unfinished = true, .has_many_tasks = has_many_tasks};
+        progress->is_unfinished = true;
+        progress->has_many_tasks = has_many_tasks;
     }
     const uint64_t slice_end = *dropped + SLICE_COUNT;
     while (!outcome && progress->is_unfinished && (*dropped < slice_end || used > size_max_bytes / 16 * 15)) {
@@ -415,7 +428,10 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
             outcome = used_bytes(database, &used, &unused);
         *dropped += count;
         progress->is_unfinished = !outcome && count && used > size_max_bytes / 4 * 3;
+        if (must_commit(database, progress))
+            break;
     }
+    progress->is_urgent = progress->is_unfinished && used > size_max_bytes / 16 * 15;
     return outcome;
 }
 

@@ -39,6 +39,10 @@ bool prune_is_done(const struct prune_task *task);
 
 // The state of prune_sweep() between calls; initially zero.
 struct prune_progress {
+    // Set by the caller: a call ends once it has changed this much, or 0. Deleting needs that space in the
+    // WAL.
+    uint64_t change_max_bytes;
+    bool is_urgent;      // the database is at its limit, so call again before any other write
     bool is_unfinished;  // more must be deleted, so call again after the waiting writes
     bool has_many_tasks; // one-off work has over a quarter of the items, so finished batches go first
 };

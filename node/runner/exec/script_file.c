@@ -63,7 +63,7 @@ char *script_file_create(int directory, const struct run_id *run, const char *sc
 {
     char link[32], path[PATH_MAX] = "";
     (void)mkdirat(directory, FOLDER, 0711);
-    (void)fchmodat(directory, FOLDER, 0711, 0); // whatever the umask is
+    (void)!fchmodat(directory, FOLDER, 0711, 0); // whatever the umask is
     CLEANUP(file_close_fd)
     int file = openat(directory, name_of(run).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
