@@ -21,16 +21,10 @@ void event_set_init(struct event_set *set)
     tree_init(&set->by_id, compare_id);
 }
 
-static void item_free(struct event_set_item *item)
-{
-    buffer_deinit(&item->envelope);
-    free(item);
-}
-
 void event_set_deinit(struct event_set *set)
 {
     for (size_t i = 0; i < set->count; i++)
-        item_free(set->items[i]);
+        free(set->items[i]);
     free(set->items);
     free(set->signers);
     free(set->listed);
@@ -117,7 +111,7 @@ static void drop_at(struct event_set *set, size_t at)
     fingerprint_remove(&set->live, &item->id.hash);
     record_queue_add(&set->dropped, &item->id);
     set->generation++;
-    item_free(item);
+    free(item);
 }
 
 // Returns the index of the item to evict to make space for another event from `signer`, or SIZE_MAX if there
@@ -189,7 +183,8 @@ struct arrival {
     struct envelope envelope;
     const struct public_key *key;
     struct event_set_item item; // the decoded event, not yet in the set
-    bool is_trusted;            // loaded from local disk, so the signature is not checked
+    char name[NAME_JOB_SIZE];
+    bool is_trusted; // loaded from local disk, so the signature is not checked
 };
 
 static int parse_event(struct arrival *arrival, struct bytes input)
@@ -210,7 +205,8 @@ static int parse_event(struct arrival *arrival, struct bytes input)
     item->expires_ms = event.expires_ms;
     item->is_webhook = event.is_webhook;
     item->delivery = event.delivery;
-    name_join_job(event.namespace_name, event.name, item->name);
+    name_join_job(event.namespace_name, event.name, arrival->name);
+    item->name = arrival->name;
     int64_t at_ms = stamp_wall_ms(event.stamp);
     bool is_bounded = event.expires_ms > at_ms && event.expires_ms - at_ms <= LIMIT_EVENT_MS_MAX;
     return is_bounded ? 0 : EVENT_SET_MALFORMED;
@@ -230,8 +226,7 @@ static int identify(const struct event_set *set, struct arrival *arrival)
     arrival->key = node ? &node->key : &operator_->key;
     arrival->item.id = envelope_id(&arrival->envelope, &trust->log->fleet, arrival->key);
     const struct event_set_item *stored = event_set_find(set, &arrival->item.id.hash);
-    bool is_same =
-        stored && (arrival->is_trusted || bytes_equal(buffer_view(&stored->envelope), arrival->envelope.raw));
+    bool is_same = stored && (arrival->is_trusted || bytes_equal(stored->envelope, arrival->envelope.raw));
     return is_same ? EVENT_SET_KNOWN : 0;
 }
 
@@ -277,8 +272,11 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
         *ret_id = arrival->item.id;
     if (outcome)
         return outcome;
-    struct event_set_item *item = base_copy(&arrival->item, sizeof arrival->item);
-    buffer_add(&item->envelope, input.data, input.size);
+    const size_t name_size = strlen(arrival->name) + 1;
+    struct event_set_item *item = base_alloc(1, sizeof *item + name_size + input.size);
+    *item = arrival->item;
+    item->name = memcpy(item + 1, arrival->name, name_size);
+    item->envelope = bytes_of(memcpy((char *)(item + 1) + name_size, input.data, input.size), input.size);
     insert_item(set, item);
     return 0;
 }

@@ -39,8 +39,8 @@ struct event_set_item {
     uint64_t stamp;
     uint64_t authority_number;
     int64_t expires_ms;
-    char name[NAME_JOB_SIZE]; // "namespace/name"
-    struct buffer envelope;   // owned
+    const char *name; // "namespace/name"; stored after this struct, like the envelope
+    struct bytes envelope;
 };
 
 struct event_set_signer {

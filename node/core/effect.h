@@ -87,7 +87,8 @@ enum effect_query_kind {
     EFFECT_QUERY_DUE,       // the history of all due times of `job` in [since_ms, until_ms]; ignores `limit`
     EFFECT_QUERY_SEGMENTS,  // up to `limit` output segments of `run`, starting at index `from`
     EFFECT_QUERY_EVENT_LOG, // event-log entries of `job` and the node in [since_ms, until_ms], oldest first
-    // Returns the history of the runs that were triggered by `cause`, such as a manual run request
+    // Returns the history of the runs that were triggered by `cause`, such as a manual run request. Its first
+    // 8 bytes suffice if the others are zero.
     EFFECT_QUERY_CAUSE,
     // Returns one row with the next `limit` names after `job` of jobs that have run history. If `since_ms` is
     // set, deleted history counts too, and a cursor does not.
@@ -109,6 +110,8 @@ enum effect_query_kind {
     // Returns the next `from` rows of the backlog that follow the one in `ids` in its lane, as lists. A last
     // list holds the number of further rows, as a u64.
     EFFECT_QUERY_BACKLOG,
+    // Like EFFECT_QUERY_CAUSE, and also returns the entries of EFFECT_WRITE_META whose key starts with `job`
+    EFFECT_QUERY_JOIN,
 };
 
 struct effect_query {

@@ -1,6 +1,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 
 #include "node/ledger/failure_receipts.h"
+#include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
@@ -17,7 +18,7 @@ void attempts_deinit(struct attempt_table *table)
     for (size_t i = 0; i < table->count; i++)
         free(table->items[i].attempts);
     free(table->items);
-    free(table->evicted);
+    finished_free(table->finished);
     receipts_free(table->receipts);
     *table = (struct attempt_table){0};
 }
@@ -87,7 +88,21 @@ bool attempts_is_provisional(const char *reason)
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key)
 {
     const struct attempts_row *due = attempts_find(table, key);
-    return due && !due->is_provisional;
+    return due ? !due->is_provisional : finished_find(table->finished, key) != NULL;
+}
+
+bool attempts_is_known(const struct attempt_table *table, const struct attempts_key *key)
+{
+    return attempts_find(table, key) || finished_find(table->finished, key);
+}
+
+int64_t attempts_claimed_ms(const struct attempt_table *table, const struct attempts_key *key)
+{
+    const struct attempts_row *due = attempts_find(table, key);
+    const struct finished_run *run = due ? NULL : finished_find(table->finished, key);
+    if (due)
+        return due->attempt_count && !due->earliest_claim_ms ? due->settled_ms : due->earliest_claim_ms;
+    return run && run->has_attempt ? (int64_t)run->at_ms : 0;
 }
 
 // Returns the occurrence to which a record is about to be applied. Discards its provisional skip record.
@@ -100,6 +115,7 @@ static struct attempts_row *find_or_add(struct attempt_table *table,
         SORTED_INSERT(table->items, table->count, table->capacity, at)->key = key;
     else if (table->items[at].is_provisional)
         table->items[at] = (struct attempts_row){.key = key};
+    finished_restore(table->finished, &table->items[at]);
     return &table->items[at];
 }
 
@@ -246,7 +262,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     const struct attempts_key one = attempts_key_of(first, first->due_ms);
     assert(skip->last_due_ms >= first->due_ms);
     const bool is_provisional = attempts_is_provisional(skip->reason);
-    if (is_provisional && attempts_find(table, &one))
+    if (is_provisional && attempts_is_known(table, &one))
         return;
     if (!hash_is_zero(&first->cause))
         find_or_add(table, first, first->due_ms)->is_provisional = is_provisional;
@@ -543,6 +559,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
                             (!due->needed_ms || due->needed_ms < before_ms);
         if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
+            finished_add(&table->finished, due);
             free(due->attempts);
             settled--;
             continue;
@@ -576,58 +593,53 @@ static int by_settled(const void *a, const void *b)
     return order ? order : ORDER(left->index, right->index);
 }
 
-struct attempts_evicted {
-    uint64_t tag;
-    int64_t settled_ms;
-};
-
-static uint64_t tag_of(const struct attempts_key *key)
+// Evicts the `count` rows of `found` that finished first.
+static void evict_first(struct attempt_table *table, struct finished *found, size_t found_count, size_t count)
 {
-    return bytes_load(key->cause.b, 8) ^ bytes_load(key->target.b, 8) ^ key->schedule_version << 16 ^
-           key->trigger;
-}
-
-static void note_evicted(struct attempt_table *table, const struct attempts_row *due)
-{
-    if (!table->evicted)
-        table->evicted = base_alloc(ATTEMPTS_CAUSE_COUNT, sizeof *table->evicted);
-    struct attempts_evicted *slot = &table->evicted[table->evicted_count++ % ATTEMPTS_CAUSE_COUNT];
-    table->forgotten_ms = MAX_OF(table->forgotten_ms, slot->settled_ms);
-    *slot = (struct attempts_evicted){tag_of(&due->key), due->settled_ms};
-}
-
-bool attempts_was_evicted(const struct attempt_table *table, const struct attempts_key *key)
-{
-    const uint64_t tag = tag_of(key);
-    for (size_t i = MIN_OF(table->evicted_count, (size_t)ATTEMPTS_CAUSE_COUNT); i-- > 0;)
-        if (table->evicted[i].tag == tag)
-            return true;
-    return false;
-}
-
-void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count,
-                           uint64_t noted)
-{
-    AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
     AUTO_FREE bool *is_evicted = base_alloc(table->count + 1, sizeof *is_evicted);
-    size_t found_count = 0, kept = 0;
-    for (size_t i = 0; i < table->count; i++)
-        if (is_evictable(table, &table->items[i], node))
-            found[found_count++] = (struct finished){table->items[i].settled_ms, i};
+    size_t kept = 0;
     qsort(found, found_count, sizeof *found, by_settled);
     for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
-        const struct attempts_row *due = &table->items[found[i].index];
-        if (due->key.trigger < LIMIT_TRIGGER_COUNT_MAX && noted >> due->key.trigger & 1)
-            note_evicted(table, due);
+        finished_add(&table->finished, &table->items[found[i].index]);
+        free(table->items[found[i].index].attempts);
     }
-    for (size_t i = 0; i < table->count; i++) {
-        if (is_evicted[i])
-            free(table->items[i].attempts);
-        else
+    for (size_t i = 0; i < table->count; i++)
+        if (!is_evicted[i])
             table->items[kept++] = table->items[i];
-    }
     table->count = kept;
+}
+
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count)
+{
+    AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
+    size_t found_count = 0;
+    for (size_t i = 0; i < table->count; i++)
+        if (is_evictable(table, &table->items[i], node))
+            found[found_count++] = (struct finished){table->items[i].settled_ms, i};
+    evict_first(table, found, found_count, count);
+}
+
+static bool may_condense(const struct attempt_table *table, const struct attempts_row *due, int64_t before_ms)
+{
+    const bool is_plain_success = due->status == LEDGER_OK && due->attempt_count == 1 &&
+                                  due->attempts->has_started && !was_assigned(due);
+    return (is_plain_success ||
+            (due->settled_ms < before_ms && (due->firm_skip || due->status > LEDGER_LOST))) &&
+           !due->is_provisional && is_settled(due, before_ms) && !find_parent(table, due);
+}
+
+void attempts_condense(struct attempt_table *table, uint32_t triggers, int64_t before_ms, size_t keep)
+{
+    AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
+    size_t found_count = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct attempts_row *due = &table->items[i];
+        if (attempts_is_event(&due->key) && due->key.trigger < LIMIT_TRIGGER_COUNT_MAX &&
+            triggers >> due->key.trigger & 1 && may_condense(table, due, before_ms))
+            found[found_count++] = (struct finished){due->settled_ms, i};
+    }
+    evict_first(table, found, found_count, found_count - MIN_OF(found_count, keep));
 }
 
 bool attempts_is_backfill(const struct attempts_key *key)
@@ -649,5 +661,5 @@ bool attempts_was_busy(const struct attempt_table *table, const struct attempts_
             !hash_equal(&due->key.cause, &except->cause))
             return true;
     }
-    return false;
+    return table->finished && table->finished->settled_ms > at_ms;
 }

@@ -4,7 +4,7 @@
 // Claims, results and skip records may arrive in any order, from this node, its disk or peers; the same set
 // always gives the same table. An occurrence's status is the highest among its attempts and skip records and
 // never decreases. Open occurrences are kept. attempts_evict() evicts settled ones, which remain on disk;
-// event-triggered ones stay a day longer because their event may still be delivered. Occurrences of per-node
+// event-triggered ones leave a trace in finished_causes.h. Occurrences of per-node
 // jobs on other nodes go only to disk.
 //
 // Each attempt carries the epoch under which it was claimed (ownership/takeover.h). The highest epoch wins
@@ -90,14 +90,9 @@ struct attempts_row { // one occurrence and its attempts
 struct attempt_table {
     struct attempts_row *items; // owned, sorted by key
     size_t count, capacity;
-    // Owned ring of the last ATTEMPTS_CAUSE_COUNT occurrences that attempts_evict_oldest() has
-    // noted; NULL until the first
-    struct attempts_evicted *evicted;
-    struct receipts *receipts; // owned; NULL until an at-most-once attempt fails (failure_receipts.h)
-    size_t evicted_count;      // including those that have left the ring
-    // Latest end of an occurrence that has left the ring, or 0
-    int64_t forgotten_ms;
-    uint32_t takeover; // number of takeovers that this node has started
+    struct finished_causes *finished; // owned; NULL until an event-triggered run is evicted
+    struct receipts *receipts;        // owned; NULL until an at-most-once attempt fails (failure_receipts.h)
+    uint32_t takeover;                // number of takeovers that this node has started
 };
 
 struct attempts_key attempts_key_of(const struct ledger_occurrence *occurrence, int64_t due_ms);
@@ -128,8 +123,11 @@ struct attempts_row *attempts_find(const struct attempt_table *table, const stru
 // triggered by its upstream task. A later upstream result may still trigger it, so any other record of the
 // task replaces this one, in whichever order they arrive.
 bool attempts_is_provisional(const char *reason);
-// Returns true if the occurrence is in the table with a record that is not provisional.
+// Returns true if the occurrence has a record that is not provisional, in the table or in `table->finished`.
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key);
+bool attempts_is_known(const struct attempt_table *table, const struct attempts_key *key); // with any record
+// Returns the wall time at which such an occurrence was first claimed, or 0 if it has no attempt.
+int64_t attempts_claimed_ms(const struct attempt_table *table, const struct attempts_key *key);
 
 // Applies a claim, the record that assigns runs to a node: adds an attempt for each due time that it covers.
 void attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
@@ -149,13 +147,11 @@ void attempts_remove(struct attempt_table *table, const struct attempts_key *key
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep);
 
 // Removes up to `count` finished occurrences whose attempts all count for `node` (attempts_count_of), those
-// that finished first. Fan-out runs and their tasks are left to attempts_evict(). Occurrences of the triggers
-// in the bit set `noted` are noted for attempts_was_evicted().
-void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count,
-                           uint64_t noted);
-// Returns true if attempts_evict_oldest() has removed and noted this occurrence. Knows of all that ended
-// after `forgotten_ms`.
-bool attempts_was_evicted(const struct attempt_table *table, const struct attempts_key *key);
+// that finished first. Fan-out runs and their tasks are left to attempts_evict().
+void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count);
+// Moves the finished runs of the triggers in the bit set `triggers` to `table->finished`, except the newest
+// `keep`. A plain success goes at once, and any other run if it ended before `before_ms`.
+void attempts_condense(struct attempt_table *table, uint32_t triggers, int64_t before_ms, size_t keep);
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.
@@ -204,7 +200,8 @@ bool attempts_was_running(const struct attempt_table *table, const struct run_id
 bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
                            const struct ledger_epoch *epoch);
 
-// Returns true if a run other than `except` had been claimed and had not ended at wall time `at_ms`.
+// Returns true if a run other than `except` had been claimed and had not ended at wall time `at_ms`. That is
+// assumed if a run that ended later has been evicted.
 bool attempts_was_busy(const struct attempt_table *table, const struct attempts_key *except, int64_t at_ms);
 
 #endif

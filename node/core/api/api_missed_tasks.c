@@ -179,7 +179,7 @@ static void record_missed(struct api *api, struct answer *answer, struct job *jo
         const bool is_absent =
             row->is_derived ? node_id_equal(&row->key.target, &api->self->id) : lacks_own_task(api, job, row);
         if (is_absent && task.incarnation == job->incarnation && history_time_ms(row) > since_ms &&
-            !attempts_find(&job->attempts, &task.key) && has_expired(api, job, &task) &&
+            !attempts_is_known(&job->attempts, &task.key) && has_expired(api, job, &task) &&
             !is_counted(history, &task))
             write_missed(api, job, &task);
     }

@@ -3,6 +3,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
+#include "node/ledger/finished_causes.h"
 #include "proto/base/sorted_array.h"
 
 #include <assert.h>
@@ -99,17 +100,6 @@ static struct backlog_item *get_item(struct backlogs *backlogs, struct job *job,
     return item;
 }
 
-void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
-{
-    assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
-    if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
-        return;
-    row.incarnation = job->incarnation;
-    row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
-    get_item(backlogs, job, &row);
-    backlog_wake(backlogs, job, 0);
-}
-
 size_t backlog_count_ready(const struct backlog_lane *lane)
 {
     size_t count = lane->query ? 0 : lane->count;
@@ -134,6 +124,26 @@ static void store(struct backlogs *backlogs, struct backlog_item *item)
     if (!item->is_stored)
         write_row(backlogs, EFFECT_WRITE_BACKLOG, &item->encoded);
     item->is_stored = true;
+}
+
+void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
+{
+    assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
+    if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
+        return;
+    row.incarnation = job->incarnation;
+    row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
+    if (row.kind != BACKLOG_REQUEST && finished_may_lack(job->attempts.finished, stamp_wall_ms(row.stamp))) {
+        // Only the store knows whether it has run, and then does not add the row
+        CLEANUP(buffer_deinit) struct buffer encoded = {0};
+        backlog_row_encode(job->name, &row, &encoded);
+        write_row(backlogs, EFFECT_WRITE_BACKLOG, &encoded);
+        get_lane(job, &row)->has_set_aside = true;
+        job->backlog->needs_rewind = backlog_is_responsible(job);
+    } else {
+        get_item(backlogs, job, &row);
+    }
+    backlog_wake(backlogs, job, 0);
 }
 
 void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t at, enum backlog_exit exit)
@@ -260,6 +270,7 @@ void backlog_rewind(struct backlogs *backlogs, struct job *job)
 {
     for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
         struct backlog_lane *lane = &job->backlog->lanes[i];
+        job->backlog->needs_rewind = false;
         if (!lane->has_set_aside)
             continue;
         end_read(backlogs, job, lane);

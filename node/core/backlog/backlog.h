@@ -51,6 +51,7 @@ struct backlog { // of one job; exists only while the job has a lane
     struct timeout timer;
     struct backlog_lane *lanes; // owned
     size_t lane_count, lane_capacity;
+    bool needs_rewind; // rows have gone straight to the disk
 };
 
 struct backlogs {

@@ -196,8 +196,8 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
     if (attempts_is_handled(&job->attempts, &row->key)) {
         if (item->is_stored)
             restore(pass, row);
-        return leaves(attempts_find(&job->attempts, &row->key)->settled_ms ? BACKLOG_DROPPED
-                                                                           : BACKLOG_CLAIMED);
+        const struct attempts_row *run = attempts_find(&job->attempts, &row->key);
+        return leaves(!run || run->settled_ms ? BACKLOG_DROPPED : BACKLOG_CLAIMED);
     }
     if (!backlog_is_responsible(job))
         return row->proof.size && schedule->self->now_ms < item->added_ms + BACKLOG_STORE_MS
@@ -308,6 +308,8 @@ static void admit(void *context, struct timeout *timer)
     struct job *job = backlog->job;
     const bool was_undecided = backlog_has_undecided(job, INT64_MAX);
     JOBS_WORK_ON(schedule->jobs, job);
+    if (backlog->needs_rewind)
+        backlog_rewind(&schedule->backlogs, job);
     for (size_t i = 0; i < backlog->lane_count; i++)
         if (!backlog->lanes[i].query)
             admit_lane(schedule, job, &backlog->lanes[i]);

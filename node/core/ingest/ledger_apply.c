@@ -151,18 +151,6 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
            names_its_run(claim);
 }
 
-// Returns the bit set of the job's `after` triggers. Evictions from memory are recorded only for runs of
-// these triggers. Otherwise other runs would fill that record, and a waiting upstream result could be lost.
-static uint64_t dependency_triggers(const struct ingest *ingest, const struct job *job)
-{
-    static_assert(LIMIT_TRIGGER_COUNT_MAX <= 64, "one bit per trigger");
-    const struct definition *definition = jobs_definition(ingest->jobs, job);
-    uint64_t triggers = 0;
-    for (size_t i = 0; definition && i < definition->trigger_count; i++)
-        triggers |= (uint64_t)(definition->triggers[i].kind == DEFINITION_AFTER) << i;
-    return triggers;
-}
-
 static size_t quota_below(const struct ingest *ingest, size_t excess_max)
 {
     return ingest->jobs->excess_attempts > excess_max ? LEDGER_APPLY_PER_SIGNER_LOW
@@ -183,8 +171,7 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
     const size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
     if (needed > kept_count) {
         // Evict an eighth more than necessary, so that not every record has to do this.
-        attempts_evict_oldest(&job->attempts, signer, needed - kept_count + kept_count / 8,
-                              dependency_triggers(ingest, job));
+        attempts_evict_oldest(&job->attempts, signer, needed - kept_count + kept_count / 8);
         if (attempts_count_of(&job->attempts, signer) + count >
             task_count + quota_below(ingest, LEDGER_APPLY_FLOOD_COUNT)) {
             ingest->self->rejected++;

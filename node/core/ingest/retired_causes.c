@@ -51,7 +51,7 @@ static bool is_in_memory(const struct ingest *ingest, const struct retired_item 
                          const struct attempts_key *key)
 {
     const struct job *job = jobs_find(ingest->jobs, item->job);
-    return job && job->incarnation == item->incarnation && attempts_find(&job->attempts, key);
+    return job && job->incarnation == item->incarnation && attempts_is_known(&job->attempts, key);
 }
 
 bool retired_causes_may_be_waiting(const struct ingest *ingest, const struct retired_item *item)

@@ -91,7 +91,7 @@ static bool has_run(const struct jobs *jobs, const struct job *job, const struct
     const struct attempts_key key = open_key(jobs, job, item);
     return item->trigger == OCCURRENCE_RUN_REQUEST
                ? FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause) != NULL
-               : attempts_find(&job->attempts, &key) != NULL;
+               : attempts_is_known(&job->attempts, &key);
 }
 
 // --- persistence ---
@@ -222,7 +222,7 @@ bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_k
                                    .cause = key->cause,
                                    .first_ms = at_ms,
                                    .last_ms = expires_ms};
-    if (at_ms >= evidence_cause_horizon_ms(jobs, job) || attempts_find(&job->attempts, key))
+    if (at_ms >= evidence_cause_horizon_ms(jobs, job) || attempts_is_known(&job->attempts, key))
         return false;
     open_note_waiting(job);
     if (open_find(job, &item))

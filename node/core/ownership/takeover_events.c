@@ -10,6 +10,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/finished_causes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,31 @@ static bool is_recent_event(const struct takeovers *takeovers, const struct job 
         MAX_OF(definition_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
     return due->settled_ms > takeovers->self->wall_ms - window_ms - CLOCK_HORIZON_MS ||
            event_set_find(&takeovers->self->events, &due->key.cause);
+}
+
+// Iterates over the recent runs in ledger/finished_causes.h, as rows with a shortened cause. Start with `*at`
+// 0.
+static bool next_condensed(const struct takeovers *takeovers, const struct job *job, size_t *at,
+                           struct attempts_row *ret_row)
+{
+    const struct finished_causes *finished = job->attempts.finished;
+    const uint64_t version = job->spec.schedule_version;
+    while (finished && *at < finished->count) {
+        const struct finished_run *run = &finished->items[(*at)++];
+        *ret_row = (struct attempts_row){.key.schedule_version =
+                                             version - (version - run->version) % FINISHED_VERSION_COUNT,
+                                         .key.trigger = run->trigger,
+                                         .status = (enum ledger_status)run->status,
+                                         .settled_ms = (int64_t)run->at_ms};
+        bytes_store(run->prefix, ret_row->key.cause.b, TAG_SIZE);
+        const struct event_set_item *event =
+            tree_find_after(&takeovers->self->events.by_id, &ret_row->key.cause);
+        if (event && bytes_load(event->id.hash.b, TAG_SIZE) == run->prefix)
+            ret_row->key.cause = event->id.hash;
+        if (!run->has_target && is_recent_event(takeovers, job, ret_row))
+            return true;
+    }
+    return false;
 }
 
 // Returns true for a task whose fan-out run is in the table. That run stands for its tasks.
@@ -83,6 +109,13 @@ void takeover_events_list(const struct takeovers *takeovers, const struct job *j
             buffer_add(&finished, tag, TAG_SIZE);
         }
     }
+    struct attempts_row run;
+    for (size_t at = 0;
+         finished.size / TAG_SIZE < MESSAGE_FINISHED_MAX && next_condensed(takeovers, job, &at, &run);) {
+        uint8_t tag[TAG_SIZE];
+        tag_of(&run, tag);
+        buffer_add(&finished, tag, TAG_SIZE);
+    }
     sort_causes(&open);
     if (finished.size)
         qsort(finished.data, finished.size / TAG_SIZE, TAG_SIZE, compare_tags);
@@ -117,5 +150,9 @@ void takeover_events_select(const struct takeovers *takeovers, const struct job 
             (is_recent_event(takeovers, job, due) && !is_listed(request, due)))
             buffer_add(out, due->key.cause.b, HASH_SIZE);
     }
+    struct attempts_row run;
+    for (size_t at = 0; next_condensed(takeovers, job, &at, &run);)
+        if (!is_listed(request, &run))
+            buffer_add(out, run.key.cause.b, HASH_SIZE);
     sort_causes(out);
 }

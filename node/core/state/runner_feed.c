@@ -60,7 +60,7 @@ static void feed_event(struct self *self, const struct hash *id)
         return;
     if (item->is_from_node)
         runner_feed_node(self, &item->signer);
-    runner_feed_bytes(self, buffer_view(&item->envelope));
+    runner_feed_bytes(self, item->envelope);
 }
 
 void runner_feed_record(struct self *self, const struct hash *id)

@@ -18,6 +18,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/finished_causes.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
@@ -47,6 +48,9 @@ static bool is_known_since(const struct schedule *schedule, const struct job *jo
         if ((due->attempt_count ? attempts_first_claimed_ms(due) : due->settled_ms) <= since_ms)
             return true;
     }
+    for (size_t i = 0; job->attempts.finished && i < job->attempts.finished->count; i++)
+        if ((int64_t)job->attempts.finished->items[i].at_ms <= since_ms)
+            return true;
     const int64_t up_ms = (int64_t)(schedule->self->now_ms - schedule->self->booted_ms);
     return job->attempts.count < JOBS_SETTLED_KEEP_COUNT && since_ms >= schedule->self->wall_ms - up_ms;
 }
@@ -72,8 +76,7 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
         return cause_count_since(job, key.trigger, since_ms);
     for (size_t i = 0; i < store->count; i++) {
         key.cause = store->items[i]->result.occurrence.hash;
-        const struct attempts_row *due = attempts_find(&job->attempts, &key);
-        count += due && due->earliest_claim_ms > since_ms &&
+        count += attempts_claimed_ms(&job->attempts, &key) > since_ms &&
                  origin_of(store->items[i]->occurrence.job) == row->origin;
     }
     return count;
@@ -106,7 +109,7 @@ static size_t budget(struct schedule *schedule, const struct job *job, const str
 static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
     (void)schedule;
-    return !attempts_was_evicted(&job->attempts, &row->key) && !cause_ran_before_edit(job, &row->key);
+    return !cause_ran_before_edit(job, &row->key);
 }
 
 static void restore(struct schedule *schedule, const struct backlog_row *row)
@@ -203,7 +206,7 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
                                                : retried_task_origin(of, view, index)->result.occurrence.hash;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
-    if (attempts_find(&job->attempts, &key) ||
+    if (attempts_is_known(&job->attempts, &key) ||
         stored_joins_has_run(schedule->sources, job, of->index, &cause) ||
         (of->trigger->all && has_other_run(schedule, of, view, result)))
         return;
@@ -221,10 +224,8 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
 static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
 {
-    // The run for this result may have been evicted from memory or pruned, and must not be repeated
-    if (MAX_OF(view->items[newest]->arrived_ms, view->results[newest].ended_ms) <=
-            job->attempts.forgotten_ms ||
-        low_water_covers(schedule->jobs, job, view->results[newest].ended_ms))
+    // The run for this result may have been pruned, and must not be repeated
+    if (low_water_covers(schedule->jobs, job, view->results[newest].ended_ms))
         return;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
@@ -240,10 +241,10 @@ static void match_result(struct schedule *schedule, struct job *job, const struc
         const int64_t ended_ms = completions_last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
         // A result that ends after its key is complete adds nothing
-        if (item->result.ended_ms > ended_ms || attempts_was_evicted(&job->attempts, &key) ||
-            cause_ran_before_edit(job, &key) || stored_joins_has_run(schedule->sources, job, i, &key.cause))
+        if (item->result.ended_ms > ended_ms || cause_ran_before_edit(job, &key) ||
+            stored_joins_has_run(schedule->sources, job, i, &key.cause))
             continue;
-        if (!is_join && !attempts_find(&job->attempts, &key) && retried_task_has_triggered(job, i, item))
+        if (!is_join && !attempts_is_known(&job->attempts, &key) && retried_task_has_triggered(job, i, item))
             continue;
         list_run(schedule, job, &candidate, view, &found);
     }

@@ -203,7 +203,7 @@ static void notify_listeners(struct schedule *schedule, const struct event_set_i
     for (size_t i = 0; i < events->pattern_count; i++)
         if (name_glob(events->index[i].name, event->name))
             notify(schedule, jobs[events->index[i].job], event);
-    memcpy(name, event->name, sizeof name);
+    snprintf(name, sizeof name, "%s", event->name);
     (void)sorted_find(SORTED(events->index, events->index_count, compare_listeners),
                       &(struct custom_events_listener){name, 0}, &at);
     for (; at < events->index_count && strcmp(events->index[at].name, name) == 0; at++)

@@ -10,10 +10,11 @@
 
 int backlog_table_write(struct database *database, const struct effect_write *write)
 {
+    // A skip record from before the row's cause is a provisional one
     static const char add[] =
         "INSERT OR IGNORE INTO backlog SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9 WHERE NOT EXISTS (SELECT 1 "
         "FROM item INDEXED BY item_cause WHERE cause = ?4 AND job = ?1 AND version = ?5 AND trigger = ?6 AND "
-        "target = ?7 AND run IS NOT NULL AND status > 0)";
+        "target = ?7 AND (run IS NOT NULL OR at > ?3 >> 16) AND status > 0)";
     struct backlog_row row;
     const char *job = backlog_row_decode(write->value, &row);
     if (!job)

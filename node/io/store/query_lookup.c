@@ -54,11 +54,9 @@ static int load_records(struct result_set *set)
     return outcome;
 }
 
-static int load_meta(struct result_set *set)
+static int emit_meta(struct result_set *set, const char *sql, const char *prefix)
 {
-    static const char sql[] = "SELECT key, value FROM meta UNION ALL SELECT '" BACKLOG_META
-                              "', encoded FROM backlog GROUP BY job, lane";
-    sqlite3_stmt *statement = database_prepare(set->database, sql, NULL);
+    sqlite3_stmt *statement = database_prepare(set->database, sql, SQL_VALUES(SQL_TEXT(prefix)));
     int outcome = 0;
     while (!set->stopped && database_next(set->database, statement, &outcome)) {
         struct event_row row = {.kind = EVENT_ROW_META};
@@ -148,7 +146,9 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
     struct result_set set = {.database = database, .sink = sink};
     int outcome = load_records(&set);
     if (!outcome)
-        outcome = load_meta(&set);
+        outcome = emit_meta(
+            &set, "SELECT key, value FROM meta UNION ALL SELECT ?1, encoded FROM backlog GROUP BY job, lane",
+            BACKLOG_META);
     if (!outcome)
         outcome = emit_ends(&set, ENDS, "");
     if (!outcome)
@@ -515,6 +515,17 @@ static int answer_event_log(struct result_set *set, const struct effect_query *q
     return outcome;
 }
 
+static int answer_cause(struct result_set *set, const struct hash *cause)
+{
+    enum { PREFIX_SIZE = 8 };
+    struct hash last = *cause;
+    if (memcmp(last.b + PREFIX_SIZE, (struct hash){{0}}.b, HASH_SIZE - PREFIX_SIZE) == 0)
+        memset(last.b + PREFIX_SIZE, 0xff, HASH_SIZE - PREFIX_SIZE);
+    return gather(set,
+                  "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause BETWEEN ?1 AND ?2",
+                  SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
+}
+
 static int answer_by_kind(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     switch (query->kind) {
@@ -531,8 +542,12 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_EVENT_LOG:
         return answer_event_log(set, query, ret_more);
     case EFFECT_QUERY_CAUSE:
-        return gather(set, "SELECT ledger, position FROM item WHERE cause = ?1",
-                      SQL_VALUES(SQL_HASH(query->cause)));
+        return answer_cause(set, &query->cause);
+    case EFFECT_QUERY_JOIN: {
+        const int outcome =
+            emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'", query->job);
+        return outcome ? outcome : answer_cause(set, &query->cause);
+    }
     case EFFECT_QUERY_JOBS:
         return job_records_names(set, query, ret_more);
     case EFFECT_QUERY_IDS:

@@ -9,6 +9,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
@@ -63,6 +64,8 @@ static struct completions_downstream make_downstream(struct job *job, const stru
                                                 .schedule_version = definition->schedule_version,
                                                 .outcome = trigger->outcome,
                                                 .trigger = (uint16_t)index};
+    downstream.has_rates =
+        !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) && definition->rate;
     for (size_t i = 0; i < trigger->job_count; i++)
         buffer_add(&downstream.patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
     return downstream;
@@ -184,6 +187,24 @@ bool completions_awaits(const struct completions_downstream *downstream, const s
 
 // --- storing completions ---
 
+// Returns the key of the run that the item starts, or helps to start, through this trigger.
+static struct attempts_key key_after(const struct trigger_sources *sources,
+                                     const struct completions_downstream *downstream,
+                                     const struct completions_item *item)
+{
+    const struct job *job = downstream->job;
+    struct attempts_key key = {.schedule_version = downstream->schedule_version,
+                               .trigger = downstream->trigger,
+                               .target = jobs_target(sources->jobs, job),
+                               .cause = item->result.occurrence.hash};
+    if (key.schedule_version == job->spec.schedule_version && job->triggers[key.trigger].join) {
+        const struct upstream_trigger of = completions_trigger(sources, job, key.trigger);
+        const struct upstream_key shared = upstream_key_of(&of, &item->result);
+        key.cause = upstream_join_cause(&of, &shared);
+    }
+    return key;
+}
+
 // Returns true if a run that the item has triggered is claimed and may still need it for a start.
 static bool has_open_run(const struct trigger_sources *sources, const struct completions_item *item)
 {
@@ -192,16 +213,56 @@ static bool has_open_run(const struct trigger_sources *sources, const struct com
         const struct completions_downstream *downstream = i < store->downstream_count
                                                               ? &store->downstreams[i]
                                                               : &store->replaced[i - store->downstream_count];
-        const struct attempts_key key = {.schedule_version = downstream->schedule_version,
-                                         .trigger = downstream->trigger,
-                                         .target = jobs_target(sources->jobs, downstream->job),
-                                         .cause = item->result.occurrence.hash};
+        const struct attempts_key key = key_after(sources, downstream, item);
         const struct attempts_row *due = attempts_find(&downstream->job->attempts, &key);
         if (due &&
             run_task_of_attempts(jobs_definition(sources->jobs, downstream->job), due).status == LEDGER_OPEN)
             return true;
     }
     return false;
+}
+
+// Returns true if all runs that the item triggers have ended a while ago, and nothing else refers to it.
+static bool is_consumed(const struct trigger_sources *sources, const struct completions_item *item)
+{
+    const struct completions *store = &sources->completions;
+    bool has_run = false;
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct completions_downstream *downstream = &store->downstreams[i];
+        if (!completions_is_wanted(sources, downstream, item))
+            continue;
+        has_run = true;
+        const struct attempts_key key = key_after(sources, downstream, item);
+        // Other nodes may still need the result for their tasks, and a rate per upstream job is counted by
+        // results
+        if (!finished_find(downstream->job->attempts.finished, &key) || downstream->has_rates ||
+            (downstream->job->spec.is_per_node && node_id_is_zero(&item->occurrence.target)))
+            return false;
+    }
+    // A retry refers to the earlier results of its task
+    return !has_open_run(sources, item) && has_run &&
+           !(completions_is_per_node(item) &&
+             (item->result.status != LEDGER_OK || item->occurrence.trigger == OCCURRENCE_RUN_REQUEST));
+}
+
+static void remove_item(struct completions *store, size_t at)
+{
+    store->size -= store->items[at]->envelope.size;
+    item_free(store->items[at]);
+    SORTED_REMOVE(store->items, store->count, at);
+}
+
+// Looks at a few items for each new one, like the hand of the CLOCK algorithm.
+static void evict_consumed(struct trigger_sources *sources)
+{
+    struct completions *store = &sources->completions;
+    for (size_t i = 0; i < 4 && store->count > JOBS_SETTLED_KEEP_COUNT; i++) {
+        store->hand %= store->count - JOBS_SETTLED_KEEP_COUNT;
+        if (is_consumed(sources, store->items[store->hand]))
+            remove_item(store, store->hand);
+        else
+            store->hand++;
+    }
 }
 
 // Removes the oldest items while there are too many or they are too old, except those that a join needs.
@@ -220,13 +281,9 @@ static void evict_old(struct trigger_sources *sources)
             at++;
             continue;
         }
-        store->size -= item->envelope.size;
-        item_free(item);
-        SORTED_REMOVE(store->items, store->count, at);
+        remove_item(store, at);
     }
 }
-
-static_assert(COMPLETIONS_COUNT_MAX < ATTEMPTS_CAUSE_COUNT, "a run must stay in memory as long as its cause");
 
 static bool is_stored(const struct completions *store, const struct event_row *row, uint32_t position)
 {
@@ -241,6 +298,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
                      const struct completions_item *fields)
 {
     struct completions *store = &sources->completions;
+    evict_consumed(sources);
     evict_old(sources);
     struct completions_item *item = base_alloc(1, sizeof *item);
     *item = *fields;

@@ -63,12 +63,14 @@ struct completions_downstream { // one `after` trigger of a downstream job
     enum definition_outcome outcome;
     uint16_t trigger;                                  // index in the job's definition
     enum { CYCLE_UNKNOWN, CYCLE_NO, CYCLE_YES } cycle; // caches completions_is_in_cycle()
+    bool has_rates;                                    // several upstream jobs each have their own rate limit
     struct buffer patterns;                            // owned; concatenated NUL-terminated job name patterns
 };
 
 struct completions {
     struct completions_item **items; // owned, in order of arrival
     size_t count, capacity, size;
+    size_t hand;                                // the next item to examine for early eviction
     struct completions_downstream *downstreams; // owned
     size_t downstream_count, downstream_capacity;
     // Owned. The triggers of recently replaced schedules. They start nothing, but their unfinished runs still

@@ -17,6 +17,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/boot_cause.h"
+#include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 
 #include <string.h>
@@ -107,7 +108,7 @@ static struct bytes find_record(const struct trigger_sources *sources, const str
         return (struct bytes){0};
     const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
     if (event)
-        return buffer_view(&event->envelope);
+        return event->envelope;
     const struct member_events_change *change = member_events_find(sources, &key->cause);
     return change ? bytes_of(change->record, sizeof change->record) : (struct bytes){0};
 }
@@ -161,20 +162,27 @@ bool cause_is_known(const struct trigger_sources *sources, const struct job *job
                     const struct hash *cause)
 {
     const struct attempts_key key = cause_key(sources, job, trigger, cause);
-    return attempts_find(&job->attempts, &key) != NULL;
+    return attempts_is_known(&job->attempts, &key);
 }
 
 bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key)
 {
     struct attempts_key earlier = *key;
     earlier.schedule_version--;
-    const struct attempts_row *due = attempts_find(&job->attempts, &earlier);
-    return due && due->attempt_count;
+    return attempts_claimed_ms(&job->attempts, &earlier) != 0;
+}
+
+static struct finished_starts count_finished(const struct job *job, uint16_t trigger, int64_t since_ms)
+{
+    const struct attempts_key series = {.schedule_version = job->spec.schedule_version,
+                                        .trigger = trigger,
+                                        .target = {{job->spec.is_per_node}}};
+    return finished_count_starts(job->attempts.finished, &series, since_ms);
 }
 
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
-    size_t count = 0;
+    size_t count = count_finished(job, trigger, since_ms).count;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) && attempts_first_claimed_ms(due) > since_ms;
@@ -260,11 +268,29 @@ int64_t cause_last_started_ms(const struct trigger_sources *sources, const struc
     for (size_t i = 0; i < job->attempts.count; i++)
         if (cause_is_of(job, &job->attempts.items[i], trigger))
             last_ms = MAX_OF(last_ms, cause_order_ms(sources, job, &job->attempts.items[i]));
-    return last_ms;
+    return last_ms == INT64_MIN ? count_finished(job, trigger, 0).last_ms : last_ms;
+}
+
+// The other kinds of trigger look at the details of their earlier runs.
+static void condense(const struct trigger_sources *sources, struct job *job)
+{
+    const struct self *self = sources->self;
+    const int64_t event_ms = self->events.count ? stamp_wall_ms(self->events.items[0]->stamp) : self->wall_ms;
+    uint32_t triggers = 0;
+    for (uint16_t i = 0; job->spec.has_event_trigger && job->attempts.count > JOBS_SETTLED_KEEP_COUNT &&
+                         i < job->trigger_count;
+         i++) {
+        const enum definition_trigger_kind kind = cause_trigger_kind(sources, job, i);
+        triggers |= (uint32_t)(kind == DEFINITION_EVENT || kind == DEFINITION_AFTER) << i;
+    }
+    if (triggers && !job->spec.fanout_kind)
+        attempts_condense(&job->attempts, triggers, self->wall_ms - CAUSE_LATE_MS, JOBS_SETTLED_KEEP_COUNT);
+    finished_expire(job->attempts.finished, MIN_OF(event_ms, self->wall_ms) - ATTEMPTS_CAUSE_KEEP_MS);
 }
 
 void cause_keep_runs(const struct trigger_sources *sources, struct job *job)
 {
+    condense(sources, job);
     for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
         struct attempts_row *due = &job->attempts.items[i];
         if (due->needed_ms || !due->settled_ms || due->settled_ms > sources->self->wall_ms - CAUSE_LATE_MS)

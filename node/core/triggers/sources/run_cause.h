@@ -86,8 +86,8 @@ int64_t cause_order_ms(const struct trigger_sources *sources, const struct job *
                        const struct attempts_row *due);
 // Returns the latest such time among the trigger's runs, or INT64_MIN if there is none.
 int64_t cause_last_started_ms(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
-// Notes in the job's runs until when their event or run request is valid, so that they stay in memory for as
-// long.
+// Condenses the job's finished runs (ledger/finished_causes.h). Notes in the others until when their event or
+// run request is valid, so that they stay in memory for as long.
 void cause_keep_runs(const struct trigger_sources *sources, struct job *job);
 
 #endif

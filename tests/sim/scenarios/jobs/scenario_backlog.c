@@ -1,5 +1,8 @@
 // scenario_backlog.c - accepted work waits until it runs or is cancelled, and runs in order.
 #include "node/core/core_state.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/triggers.h"
+#include "node/ledger/finished_causes.h"
 #include "tests/sim/world/scenario.h"
 
 #include <stdlib.h>
@@ -166,6 +169,33 @@ static void backlog_outlasts_the_cache_of_results(void **state)
     sim_run(trial.sim, trial.count * 2000);
     assert_in_order(&trial, 0, SIZE_MAX);
     end(&trial);
+}
+
+// Each owner in turn dies, until a node takes over that has seen none of the runs. Or the owner forgets them.
+static void finished_runs_leave_memory_and_are_not_repeated(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        struct trial trial = begin(i % 2 ? UPSTREAM : EVENT, 5, (struct sim_job){.work = {"for=10"}});
+        cause_runs(&trial, 4 * JOBS_SETTLED_KEEP_COUNT);
+        struct core *core = scenario_owner(trial.sim, "job")->core;
+        struct job *job = jobs_find(&core->jobs, "main/job");
+        assert_int_equal(job->attempts.count, JOBS_SETTLED_KEEP_COUNT);
+        assert_in_range(core->sources.completions.count, 0, 2 * JOBS_SETTLED_KEEP_COUNT);
+        assert_int_equal(cause_count_since(job, 0, 0), trial.count);
+        if (i / 2) {
+            finished_expire(job->attempts.finished, INT64_MAX);
+            triggers_reconsider(&core->schedule, job);
+            sim_run(trial.sim, SECONDS(10));
+            assert_int_equal(job->outcomes.failure.due_ms, 0);
+        }
+        for (size_t k = 0; !(i / 2) && k < 3; k++) {
+            sim_node_power_cut(scenario_owner(trial.sim, "job"));
+            sim_run(trial.sim, SECONDS(20));
+        }
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
 }
 
 static void run_that_starts_at_once_writes_no_row(void **state)
@@ -406,6 +436,7 @@ int main(void)
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(retry_keeps_its_place),
+        cmocka_unit_test(finished_runs_leave_memory_and_are_not_repeated),
         cmocka_unit_test(run_that_waits_for_a_condition_keeps_its_place),
         cmocka_unit_test(backlog_survives_an_edit_while_its_node_is_offline),
         cmocka_unit_test(later_causes_wait_for_an_old_backlog_after_a_restart),

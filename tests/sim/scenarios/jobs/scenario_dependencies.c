@@ -218,7 +218,7 @@ static void runs_that_wait_for_the_rate_survive_eviction_and_failover(void **sta
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i] != owner)
             attempts_evict_oldest(&jobs_find(&sim->nodes[i]->core->jobs, "main/b")->attempts,
-                                  &owner->identity->id, 2, 1);
+                                  &owner->identity->id, 2);
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(10));
     assert_int_equal(scenario_starts(sim, "b"), 4);

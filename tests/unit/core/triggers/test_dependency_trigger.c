@@ -4,6 +4,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/finished_causes.h"
 #include "tests/unit/support/support_core.h"
 
 #include <setjmp.h>
@@ -170,7 +171,8 @@ static void result_whose_run_was_evicted_is_not_repeated(void **state)
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
     add_result("main/backup", 1, 0);
-    job->attempts.forgotten_ms = core->self.wall_ms;
+    job->attempts.finished = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
+                                       sizeof(struct finished_causes));
     assert_int_equal(count_due(job), 0);
 }
 
@@ -193,7 +195,8 @@ static void waiting_result_runs_although_later_runs_were_evicted(void **state)
     (void)state;
     struct job *job = job_with_waiting_result();
     support_core_advance(core, HOUR_MS + 1000);
-    job->attempts.forgotten_ms = core->self.wall_ms;
+    job->attempts.finished = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
+                                       sizeof(struct finished_causes));
     dependency_trigger_scan(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 2);
@@ -234,7 +237,7 @@ static void new_owner_starts_a_waiting_result_after_many_other_runs(void **state
                                        .count = 1};
         memcpy(result.occurrence.cause.b, &i, sizeof i);
         attempts_result(&job->attempts, &result, &owner);
-        attempts_evict_oldest(&job->attempts, &owner, 1, 1);
+        attempts_evict_oldest(&job->attempts, &owner, 1);
     }
     assert_int_equal(job->attempts.count, 0);
     job->ownership.role = OWNER_STATE_OWNER;

@@ -1,0 +1,133 @@
+#include "node/ledger/finished_causes.h"
+
+#include "proto/base/base.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+
+enum { SKEW_MS = 5000 }; // a run is dated by its owner's clock, which may be behind that of its cause
+#define TIME_MASK ((INT64_C(1) << 44) - 1)
+static_assert(LIMIT_TRIGGER_COUNT_MAX <= 16 && LEDGER_OK < 16, "the fields have four bits");
+
+void finished_free(struct finished_causes *finished)
+{
+    if (finished)
+        free(finished->items);
+    free(finished);
+}
+
+static bool is_cached(const struct attempts_key *key)
+{
+    return attempts_is_event(key) && key->trigger < LIMIT_TRIGGER_COUNT_MAX;
+}
+
+static struct finished_run run_of(const struct attempts_key *key)
+{
+    return (struct finished_run){.prefix = bytes_load(key->cause.b, 8) ^ bytes_load(key->target.b, 8) ^
+                                           bytes_load(key->target.b + NODE_ID_SIZE - 8, 8),
+                                 .version = key->schedule_version & (FINISHED_VERSION_COUNT - 1),
+                                 .trigger = key->trigger & 15U,
+                                 .has_target = !node_id_is_zero(&key->target)};
+}
+
+static int series_of(const struct finished_run *run)
+{
+    return run->version << 5 | run->trigger << 1 | run->has_target;
+}
+
+static int compare(const void *left, const void *right)
+{
+    const struct finished_run *a = left, *b = right;
+    return a->prefix == b->prefix ? series_of(a) - series_of(b) : a->prefix < b->prefix ? -1 : 1;
+}
+
+const struct finished_run *finished_find(const struct finished_causes *finished,
+                                         const struct attempts_key *key)
+{
+    size_t at;
+    if (!finished || !is_cached(key))
+        return NULL;
+    const struct finished_run run = run_of(key);
+    return sorted_find(SORTED(finished->items, finished->count, compare), &run, &at) ? &finished->items[at]
+                                                                                     : NULL;
+}
+
+void finished_expire(struct finished_causes *finished, int64_t before_ms)
+{
+    size_t kept = 0;
+    if (!finished)
+        return;
+    for (size_t i = 0; i < finished->count; i++) {
+        const int64_t at_ms = (int64_t)finished->items[i].at_ms;
+        if (at_ms < before_ms)
+            finished->forgotten_ms = MAX_OF(finished->forgotten_ms, at_ms);
+        else
+            finished->items[kept++] = finished->items[i];
+    }
+    finished->count = kept;
+}
+
+static int newest_first(const void *left, const void *right)
+{
+    const struct finished_run *a = left, *b = right;
+    return a->at_ms == b->at_ms ? compare(a, b) : a->at_ms > b->at_ms ? -1 : 1;
+}
+
+static void trim(struct finished_causes *finished)
+{
+    qsort(finished->items, finished->count, sizeof *finished->items, newest_first);
+    finished->count = ATTEMPTS_CAUSE_COUNT;
+    finished->forgotten_ms = MAX_OF(finished->forgotten_ms, (int64_t)finished->items[finished->count].at_ms);
+    qsort(finished->items, finished->count, sizeof *finished->items, compare);
+}
+
+void finished_add(struct finished_causes **finished, const struct attempts_row *row)
+{
+    struct finished_run run = run_of(&row->key);
+    const int64_t claimed_ms = attempts_first_claimed_ms(row);
+    size_t at;
+    if (!is_cached(&row->key) || row->is_provisional)
+        return;
+    struct finished_causes *cache = *finished = *finished ? *finished : base_alloc(1, sizeof **finished);
+    run.at_ms = (uint64_t)MIN_OF(claimed_ms ? claimed_ms : row->settled_ms, TIME_MASK) & TIME_MASK;
+    run.status = row->status & 15U;
+    run.has_attempt = row->attempt_count || row->earliest_claim_ms;
+    cache->settled_ms = MAX_OF(cache->settled_ms, row->settled_ms);
+    if (!sorted_find(SORTED(cache->items, cache->count, compare), &run, &at))
+        *SORTED_INSERT(cache->items, cache->count, cache->capacity, at) = run;
+    if (cache->count > ATTEMPTS_CAUSE_COUNT + ATTEMPTS_CAUSE_COUNT / 8) // so that few calls have to sort
+        trim(cache);
+}
+
+void finished_restore(struct finished_causes *finished, struct attempts_row *row)
+{
+    const struct finished_run *run = finished_find(finished, &row->key);
+    if (!run)
+        return;
+    row->status = (enum ledger_status)run->status;
+    row->skip = row->status == LEDGER_OK ? LEDGER_OPEN : row->status;
+    row->firm_skip = (uint8_t)row->skip;
+    row->settled_ms = (int64_t)run->at_ms;
+    row->earliest_claim_ms = run->has_attempt ? row->settled_ms : 0;
+    SORTED_REMOVE(finished->items, finished->count, (size_t)(run - finished->items));
+}
+
+bool finished_may_lack(const struct finished_causes *finished, int64_t at_ms)
+{
+    return finished && finished->forgotten_ms && at_ms - SKEW_MS <= finished->forgotten_ms;
+}
+
+struct finished_starts finished_count_starts(const struct finished_causes *finished,
+                                             const struct attempts_key *series, int64_t since_ms)
+{
+    const struct finished_run wanted = run_of(series);
+    struct finished_starts starts = {.last_ms = INT64_MIN};
+    for (size_t i = 0; finished && i < finished->count; i++) {
+        const struct finished_run *run = &finished->items[i];
+        if (!run->has_attempt || (int64_t)run->at_ms <= since_ms || series_of(run) != series_of(&wanted))
+            continue;
+        starts.count++;
+        starts.last_ms = MAX_OF(starts.last_ms, (int64_t)run->at_ms);
+    }
+    return starts;
+}
