@@ -144,7 +144,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     uint64_t generation;
     struct hash definition;
     // The result of a whole run of a per-node job, written by a replica for downstream jobs alone. Its target
-    // is zero, and it belongs to no attempt (node/core/api/api_summaries.c).
+    // is zero, and it belongs to no attempt (node/core/reconcile/run_summaries.c).
     bool is_summary;
     // For a failed command of an at-most-once job, lets the voters grant a retry (ballot.h); otherwise zero
     struct hash receipt;

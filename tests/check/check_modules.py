@@ -23,7 +23,7 @@ CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
     "jobs": "job+run+groups+voting+replication+triggers/sources+backlog/backlog+"
             "query/pending_answer+query/subscriptions+alerts/job_health+alerts/alert_policy",
     "scheduling": "triggers+backlog+scheduler+ownership+alerts",
-    "requests": "ingest+clock+join+query+api",
+    "requests": "ingest+clock+join+query+api+reconcile",
     "routing": "handlers+clone+core+core_setup+core_state",
 }
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without

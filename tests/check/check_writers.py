@@ -49,7 +49,7 @@ WRITERS = {
     "job_health": ["node/core/alerts/job_health.c", "node/core/alerts/health_report.c"],
 }
 # Not checked: this file assigns a whole temporary struct job that stands in for a retired schedule.
-EXEMPT = {"node/core/ingest/retired_schedules.c"}
+EXEMPT = {"node/core/reconcile/retired_schedules.c"}
 CORE = "node/core/"
 STRUCT = re.compile(r"^struct (%s) \{(.*?)^\};" % "|".join(key for key in WRITERS if "." not in key), re.M | re.S)
 DECLARATION = re.compile(r"\s*(?:const )?(?:struct |enum )?(\w+) (.+)", re.S)

@@ -267,7 +267,7 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
                                fleet_node_name(schedule->fleet, &latest->node), job->name);
 }
 
-// Adds a run that expired while all the job's nodes were offline (api/api_unstarted_runs.c), until one of
+// Adds a run that expired while all the job's nodes were offline (reconcile/unstarted_runs.c), until one of
 // them returns and reports its own task. A worker cannot read that record, so it must succeed first.
 static void check_unstarted(const struct schedule *schedule, const struct job *job,
                             struct health_summary *summary)

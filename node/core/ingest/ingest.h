@@ -7,11 +7,11 @@
 #ifndef NODE_CORE_INGEST_INGEST_H
 #define NODE_CORE_INGEST_INGEST_H
 
-#include "node/core/ingest/departed_claims.h"
 #include "node/core/ingest/held_records.h"
-#include "node/core/ingest/open_settlement.h"
-#include "node/core/ingest/retired_schedules.h"
 #include "node/core/query/node_metrics.h"
+#include "node/core/reconcile/departed_claims.h"
+#include "node/core/reconcile/open_settlement.h"
+#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/ingest_outcome.h"
 #include "proto/base/bytes.h"
 

@@ -296,7 +296,8 @@ struct job {
     const char *name;      // "namespace/name"; stored directly after this struct
     uint64_t incarnation;  // distinguishes jobs that were created under the same name
     struct table_job *row; // borrowed from the job table; NULL while the job is deleted
-    // Borrowed. Set only in a temporary job that represents a retired schedule (ingest/retired_schedules.h).
+    // Borrowed. Set only in a temporary job that represents a retired schedule
+    // (reconcile/retired_schedules.h).
     const struct definition *former;
     int64_t quiet_until_ms;   // see jobs_is_quiet()
     uint32_t index;           // position in jobs.by_index and id in the timer heap

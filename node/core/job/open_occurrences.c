@@ -77,7 +77,7 @@ void open_replace(struct job *job, struct open_item *item, const struct open_ite
     open->next -= open->next > at;
 }
 
-// The due times of an earlier schedule are left to ingest/retired_schedules.h.
+// The due times of an earlier schedule are left to reconcile/retired_schedules.h.
 static bool is_obsolete(const struct job *job, const struct open_item *item)
 {
     return item->trigger != OCCURRENCE_RUN_REQUEST &&

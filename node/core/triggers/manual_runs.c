@@ -46,7 +46,7 @@ static bool concerns(const struct schedule *schedule, const struct job *job,
 }
 
 // Returns true if this is a run request for the job's current incarnation that applies to this node.
-// A request that an edit has overtaken is left to api/api_unstarted_runs.c.
+// A request that an edit has overtaken is left to reconcile/unstarted_runs.c.
 static bool is_runnable(const struct schedule *schedule, const struct job *job,
                         const struct run_request *request)
 {

@@ -2,7 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "node/core/core_state.h"
-#include "node/core/ingest/retired_schedules.h"
+#include "node/core/reconcile/retired_schedules.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"

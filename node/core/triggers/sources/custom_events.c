@@ -73,7 +73,7 @@ void custom_events_recheck(struct trigger_sources *sources)
     drop_from_disk(sources);
 }
 
-// Expired events are kept this long, so that those without a run can be recorded (api/api_unstarted_runs.c)
+// Expired events are kept this long, so that those without a run can be recorded (reconcile/unstarted_runs.c)
 enum { KEEP_MS = 40 * 1000 };
 
 void custom_events_tick(struct trigger_sources *sources)

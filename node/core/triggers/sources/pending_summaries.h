@@ -2,8 +2,8 @@
 // yet.
 //
 // A runner can neither read the results of thousands of nodes nor prove that none is missing. A downstream
-// job is therefore triggered by one signed summary of the run, which api/api_summaries.c writes. This list
-// says which runs to look at, and when. It is rebuilt from the recent records on disk after a restart.
+// job is therefore triggered by one signed summary of the run, which reconcile/run_summaries.c writes. This
+// list says which runs to look at, and when. It is rebuilt from the recent records on disk after a restart.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_PENDING_SUMMARIES_H
 #define NODE_CORE_TRIGGERS_SOURCES_PENDING_SUMMARIES_H
 

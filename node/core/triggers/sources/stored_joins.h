@@ -7,7 +7,7 @@
 // keys. The owner gives up a listed key if it has neither a result for it in memory nor a run on disk.
 //
 // The list also carries keys across an edit of the job's triggers. If the new schedule has the same join,
-// they stay open. Otherwise each gets a skip record (ingest/retired_causes.h).
+// they stay open. Otherwise each gets a skip record (reconcile/retired_causes.h).
 #ifndef NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 

@@ -1,4 +1,4 @@
-// api_summaries.c - writes the summary of a run of a per-node job: one signed result that stands for all its
+// run_summaries.c - writes the summary of a run of a per-node job: one signed result that stands for all its
 // tasks, and by which the run triggers downstream jobs (triggers/sources/pending_summaries.h).
 //
 // The first selected replica writes it once every task has ended, or once only offline nodes remain and their

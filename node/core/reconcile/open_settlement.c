@@ -1,4 +1,4 @@
-#include "node/core/ingest/open_settlement.h"
+#include "node/core/reconcile/open_settlement.h"
 
 #include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"

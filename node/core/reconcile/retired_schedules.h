@@ -26,8 +26,8 @@
 #ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 #define NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 
-#include "node/core/ingest/retired_causes.h"
-#include "node/core/ingest/retired_joins.h"
+#include "node/core/reconcile/retired_causes.h"
+#include "node/core/reconcile/retired_joins.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"

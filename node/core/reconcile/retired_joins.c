@@ -1,4 +1,4 @@
-#include "node/core/ingest/retired_joins.h"
+#include "node/core/reconcile/retired_joins.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
@@ -7,8 +7,8 @@
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
+#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/open_joins.h"

@@ -1,4 +1,4 @@
-#include "node/core/ingest/retired_schedules.h"
+#include "node/core/reconcile/retired_schedules.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"

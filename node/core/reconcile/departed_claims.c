@@ -1,4 +1,4 @@
-#include "node/core/ingest/departed_claims.h"
+#include "node/core/reconcile/departed_claims.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/job_table.h"

@@ -1,7 +1,7 @@
 // test_retired_schedules.c - tests retired schedules: each of their due times gets exactly one outcome.
 #include "node/core/ingest/ingest.h"
-#include "node/core/ingest/retired_schedules.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/reconcile/retired_schedules.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
 

@@ -1,4 +1,4 @@
-#include "node/core/ingest/retired_causes.h"
+#include "node/core/reconcile/retired_causes.h"
 #include "node/core/backlog/backlog.h"
 #include "node/core/membership/fleet_membership.h"
 
@@ -10,8 +10,8 @@
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
+#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/event_throttle.h"

@@ -1,4 +1,4 @@
-// api_unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
+// unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
 //
 // That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
 // removed `--spread all` after a run request (job/run_version.h). The job's first replica then asks the fleet
@@ -14,7 +14,6 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/ingest/retired_causes.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
@@ -22,6 +21,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/history_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/reconcile/retired_causes.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"

@@ -1,4 +1,4 @@
-// api_missed_tasks.c - records this node's missed tasks of jobs that run on every node.
+// missed_tasks.c - records this node's missed tasks of jobs that run on every node.
 //
 // An event or run request may expire while a node is offline or cut off. That node never sees it, and only
 // the other nodes' tasks show that there was a run. After contact is restored, the node therefore reads each
@@ -110,7 +110,7 @@ void api_missed_tick(struct api *api)
 }
 
 // Returns true if the task was for an event or run request that has expired. An event that an edit of the
-// triggers has overtaken is left to ingest/retired_causes.h for as long as it is known.
+// triggers has overtaken is left to reconcile/retired_causes.h for as long as it is known.
 static bool has_expired(const struct api *api, const struct job *job, const struct history_item *task)
 {
     const struct attempts_key *key = &task->key;
@@ -149,7 +149,7 @@ static void write_missed(struct api *api, struct job *job, const struct history_
     skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = true});
 }
 
-// Returns true if the row records a run that expired while all its nodes were offline (api_unstarted_runs.c),
+// Returns true if the row records a run that expired while all its nodes were offline (unstarted_runs.c),
 // and lacks a task that this node owed.
 static bool lacks_own_task(const struct api *api, const struct job *job, const struct history_item *run)
 {
