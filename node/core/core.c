@@ -127,8 +127,10 @@ static void load_row(struct core *core, const struct event_row *row)
         open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
         voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
-    else if (strcmp(row->is.meta.key, STORED_JOINS_META) == 0)
-        stored_joins_load(&core->sources.stored_joins, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, STORED_JOINS_OLD_META) == 0)
+        stored_joins_load_old(&core->sources, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, STORED_JOINS_META_PREFIX, strlen(STORED_JOINS_META_PREFIX)) == 0)
+        stored_joins_load(&core->sources, row->is.meta.value);
 }
 
 // Allows this node to start scheduling jobs, once the database is loaded and the runner has reported its
@@ -588,7 +590,6 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
     *ret_now_ms = MIN_OF(*ret_now_ms, peer_reply_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
-    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(api_summaries_deadline_ms(&core->api), core->self.now_ms));
     for (size_t i = 0; i < core->answers.count; i++)
         if (core->answers.items[i]->poll_ms)
             *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);

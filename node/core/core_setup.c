@@ -10,6 +10,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
@@ -55,6 +56,7 @@ static void connect(struct core *core)
     voter_init(&core->voter, &core->net, &core->jobs);
     core->schedule.voter = &core->voter;
     triggers_init(&core->schedule);
+    reconciler_init(&core->api);
 }
 
 struct core *core_new(void)
@@ -93,8 +95,7 @@ void core_free(struct core *core)
     free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);
-    free(core->sources.stored_joins.keys);
-    summaries_deinit(&core->sources.summaries);
+    stored_joins_deinit(&core->sources);
     health_deinit(&core->sources.health);
     backlogs_deinit(&core->schedule.backlogs);
     custom_events_deinit(&core->sources.custom_events);
@@ -102,8 +103,8 @@ void core_free(struct core *core)
     jobs_deinit(&core->jobs);
     groups_deinit(&core->groups);
     voter_deinit(&core->voter);
+    inquiries_deinit(&core->self.inquiries);
     retired_deinit(&core->ingest.retired);
-    departed_deinit(&core->ingest.departed);
     held_deinit(&core->ingest.held);
     ledger_writer_deinit(&core->ledger.writer);
     timer_queue_deinit(&core->self.timers);

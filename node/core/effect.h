@@ -112,6 +112,7 @@ enum effect_query_kind {
     EFFECT_QUERY_BACKLOG,
     // Like EFFECT_QUERY_CAUSE, and also returns the entries of EFFECT_WRITE_META whose key starts with `job`
     EFFECT_QUERY_JOIN,
+    EFFECT_QUERY_ROOT, // returns the outcomes of `job` and `target` whose root may have the time `since_ms`
 };
 
 struct effect_query {

@@ -56,7 +56,7 @@
     ROW(JOIN_GIVEN_UP, OTHER, \
         "gave up waiting for {upstream:job}, because {limit:number} later runs are waiting too") \
     ROW(JOIN_FORGOTTEN, OTHER, \
-        "gave up waiting for {upstream:job}, because the other results are too old to be kept after a restart") \
+        "gave up waiting for {upstream:job}, because the other results are too old to be kept") \
     ROW(RATE_WAITING, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
         "runs wait or expire (--rate)") \

@@ -301,11 +301,11 @@ static void find_offline_task(struct search *search)
 // it.
 static void find_absent_task(struct search *search)
 {
-    const struct summaries *summaries = &search->schedule->sources->summaries;
-    for (size_t i = 0; i < summaries->count; i++) {
-        const struct summaries_item *item = &summaries->items[i];
-        if (item->absent_ms && item->run.incarnation == search->job->incarnation &&
-            strcmp(item->run.job, search->job->name) == 0 && is_late(search, item->absent_ms))
+    for (const struct inquiry *run = NULL;
+         (run = inquiry_next(search->schedule->self, INQUIRY_SUMMARY, search->job->name, run));) {
+        const struct summaries_item *item = run->detail;
+        if (item->absent_ms && !item->is_done && run->subject.incarnation == search->job->incarnation &&
+            is_late(search, item->absent_ms))
             add(search, item->absent_ms,
                 reason_make(REASON_OVERDUE_TASK_ABSENT,
                             fleet_node_name(search->schedule->fleet, &item->absent))

@@ -281,7 +281,6 @@ void api_tick(struct api *api)
     if (api->self->storage == EVENT_STORAGE_FULL)
         end_unsaved_requests(api);
     webhooks_tick(api->ingest->sources);
-    api_summaries_tick(api);
 }
 
 void api_settled(struct api *api)

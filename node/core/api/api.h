@@ -28,18 +28,11 @@ struct message_metrics;
 struct owner_rank;
 struct webhook_report;
 
-struct api_missed {          // a pass over the per-node jobs in search of missed tasks (missed_tasks.c)
-    uint64_t returned_ms;    // monotonic time at which a return was last noticed
-    uint64_t check_ms;       // monotonic time of the next check for a return
-    uint64_t next_ms;        // monotonic time at which the pass begins or began, or 0 if none is needed
-    char job[NAME_JOB_SIZE]; // the job that the pass has reached, or ""
-    bool is_querying;
-    bool is_incomplete; // a replica did not answer
-};
-
-struct api_unstarted { // a pass over the jobs in search of runs that no node started (unstarted_runs.c)
-    int64_t since_ms, until_ms; // the pass covers the causes that expired in this span of wall time
-    char job[NAME_JOB_SIZE];    // the job that is being queried, or ""
+struct api_survey {       // what reconcile/reconciler.h has last seen
+    uint64_t scan_ms;     // monotonic time of the next look at all nodes
+    uint64_t returned_ms; // monotonic time at which a return was last noticed
+    size_t departed_count;
+    int64_t since_ms, until_ms; // the causes that expired in this span of wall time are being examined
 };
 
 struct api {
@@ -51,8 +44,7 @@ struct api {
     struct answers *answers;
     struct runs *runs;
     struct ingest *ingest;
-    struct api_missed missed;
-    struct api_unstarted unstarted;
+    struct api_survey survey;
 };
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
@@ -215,16 +207,6 @@ const struct job *api_find_with_offline(const struct api *api, const struct answ
                                         const char *after);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run);
-// Writes the summaries of per-node runs (run_summaries.c). The tick starts a query when its deadline, a
-// monotonic time, has come.
-void api_summaries_tick(struct api *api);
-uint64_t api_summaries_deadline_ms(const struct api *api);
-
-// Records the tasks that this node missed while it was offline (missed_tasks.c). Call the tick once per
-// second.
-void api_missed_tick(struct api *api);
-// The same for expired events and run requests that no node has started (unstarted_runs.c).
-void api_unstarted_tick(struct api *api);
 // Sends the rows for one due time of the sorted history. Returns false if the client's filter excludes it.
 bool api_reply_if_match(struct api *api, const struct answer *answer, const struct history_item *due);
 

@@ -14,8 +14,9 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/zone_agreement.h"
-#include "node/core/reconcile/open_settlement.h"
+#include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
@@ -154,7 +155,7 @@ static void maintain_job(struct core *core, struct job *job)
     takeover_tick_job(&core->takeovers, job);
     health_report_tick_job(&core->schedule, job);
     path_warning_tick_job(&core->schedule, job);
-    settlement_tick_job(&core->ingest, job);
+    reconciler_review(&core->api, job);
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
     cause_keep_runs(&core->sources, job);
@@ -233,17 +234,13 @@ static void start_round(struct core *core)
     catch_up_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
-    joins_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     provisional_tick(&core->ledger);
     poison_guard_tick(&core->schedule);
     clone_tick(core);
     ledger_apply_tick(&core->ingest);
-    retired_tick(&core->ingest);
-    departed_tick(&core->ingest);
-    api_missed_tick(&core->api);
-    api_unstarted_tick(&core->api);
+    reconciler_survey(&core->api);
     remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);

@@ -10,6 +10,7 @@
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/query_id.h"
+#include "node/core/triggers/sources/retried_task.h"
 
 void query_router_row(struct core *core, uint64_t query, const struct event_row *row)
 {
@@ -42,9 +43,13 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
     case QUERY_RUN_LOG:
         run_events_row(&core->schedule, query, row);
         return;
-    case QUERY_JOIN:
+    case QUERY_RETRY:
         if (signer_counts(signer_check(&core->jobs, row)))
-            stored_joins_row(&core->sources, query, row);
+            retried_task_row(&core->sources, row);
+        return;
+    case QUERY_JOIN:
+        if (row->kind == EVENT_ROW_META || signer_counts(signer_check(&core->jobs, row)))
+            joins_row(&core->sources, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:
         if (signer_counts(signer_check(&core->jobs, row)))
@@ -88,8 +93,11 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
     case QUERY_RUN_LOG:
         run_events_rows_done(&core->schedule, query, more);
         return;
+    case QUERY_RETRY:
+        retried_task_row(&core->sources, NULL);
+        return;
     case QUERY_JOIN:
-        stored_joins_rows_done(&core->sources, query);
+        joins_rows_done(&core->sources, query, failed);
         return;
     case QUERY_CIRCUIT_BREAKER:
         self_pause_rows_done(&core->schedule, query);

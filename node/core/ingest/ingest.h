@@ -9,8 +9,6 @@
 
 #include "node/core/ingest/held_records.h"
 #include "node/core/query/node_metrics.h"
-#include "node/core/reconcile/departed_claims.h"
-#include "node/core/reconcile/open_settlement.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/ingest_outcome.h"
 #include "proto/base/bytes.h"
@@ -27,8 +25,6 @@ struct ingest {
     struct schedule *schedule;
     struct takeovers *takeovers;
     struct retired_schedules retired;
-    struct settlement settlement;
-    struct departed_claims departed;
     struct held_records held;
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned

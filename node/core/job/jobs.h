@@ -46,20 +46,10 @@ struct trigger_fill_in { // written by triggers/interval_fill_in.c
     uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
 };
 
-// State of a trigger that waits for several jobs. Written by open_joins.c and stored_joins.c.
+// State of a trigger that waits for several jobs.
 struct trigger_join {
     struct trigger *window; // owned; NULL if the results are matched by root
-    bool is_recalled;       // the disk queries have finished
-    uint64_t first_query, last_query;
-    size_t query_count;               // queries in progress
-    struct hash fired[BOUND(128, 2)]; // causes of the job's latest runs on disk
-    size_t fired_count;
-    size_t read_count;        // records that were read to fill `fired`
-    int64_t read_ms;          // wall time at which the oldest of them was written
-    bool has_excess;          // some open keys are to be given up
-    uint64_t offered;         // fingerprint of the nodes that were last offered the pinned results
-    int64_t since_ms, due_ms; // as in struct joins_wait; since_ms is 0 if the join is not waiting
-    uint8_t awaited;          // index of the upstream job that it waits for
+    uint64_t id;            // caches joins_id() (triggers/sources/open_joins.h), or 0
 };
 
 // Run-time state of one trigger of a job.

@@ -1,7 +1,7 @@
 // open_occurrences.h - the occurrences of which this node cannot know whether they ran (job/evidence.h).
 //
 // Such an occurrence is neither started nor given an outcome. It is listed here until
-// reconcile/open_settlement.h finds out what happened. The scheduler must go on to later due times, so the
+// reconcile/open_settlement.c finds out what happened. The scheduler must go on to later due times, so the
 // trigger's cursor moves past the open ones, and this list is then the only trace of them. It is therefore
 // written to disk before any later claim, and its due times are passed to the next owner in the takeover
 // reply.

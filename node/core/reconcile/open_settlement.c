@@ -1,14 +1,27 @@
-#include "node/core/reconcile/open_settlement.h"
-
+// open_settlement.c - settles the occurrences of which this node could not know whether they ran
+// (job/open_occurrences.h).
+//
+// A node with such occurrences queries all online nodes for their records. It does so after each takeover,
+// whenever the job's horizon (job/evidence.h) moves, and otherwise at growing intervals.
+//
+//   a record is found                           the occurrence is dropped from the list; a record of a due
+//                                                 time also accounts for the earlier ones of its range
+//   none, and it lies after the horizon         it did not run: the owner applies the catch-up policy;
+//   another
+//                                                 node only records it as missed once it is too late
+//   none, and the awaited nodes were expelled   `lost`, with the reason OUTCOME_UNKNOWN; the real result
+//     or have been offline for a day              outranks this if it ever arrives
+//   otherwise                                   it stays open
 #include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/history_query.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/reconcile/reconciler.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
@@ -18,11 +31,8 @@
 
 #include <string.h>
 
-static answer_callback on_history;
-
 enum {
-    QUERY_LIMIT = BOUND(64, 2), // newest due times fetched per range
-    GRACE_MS = 60 * 1000,       // time that the owner is given to record an outcome before another node does
+    GRACE_MS = 60 * 1000, // time that the owner is given to record an outcome before another node does
 };
 
 static bool is_owner(const struct job *job)
@@ -32,69 +42,14 @@ static bool is_owner(const struct job *job)
 
 static bool may_settle(const struct ingest *ingest, const struct job *job)
 {
-    return job->row && job->ownership.role != OWNER_STATE_TAKING && fleet_is_settled(ingest->fleet) &&
-           ingest->self->storage != EVENT_STORAGE_FAILED &&
+    return job->row && job->ownership.role != OWNER_STATE_TAKING &&
            schedule_clock_is_settled(ingest->schedule, job) &&
            owner_trusts_clock(ingest->jobs, job, &ingest->self->id);
 }
 
-// --- queries ---
-
-static void send_query(struct ingest *ingest, const struct job *job, const struct open_item *item,
-                       size_t slot)
+void reconciler_review(struct api *api, struct job *job)
 {
-    const bool is_own_task = job->spec.is_per_node && jobs_runs_on(ingest->jobs, job, &ingest->self->id);
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = item->cause, .limit = 1};
-    if (open_is_range(item))
-        query = (struct effect_query){.kind = EFFECT_QUERY_DUE,
-                                      .job = job->name,
-                                      .since_ms = item->first_ms,
-                                      .until_ms = item->last_ms,
-                                      .limit = QUERY_LIMIT};
-    ingest->settlement.queries[slot] =
-        (struct settlement_query){.ingest = ingest,
-                                  .incarnation = job->incarnation,
-                                  .item = *item,
-                                  .return_count = ingest->fleet->contacts.return_count};
-    query_start(ingest, query, is_own_task ? QUERY_OWN_TASKS : QUERY_FLEET, on_history,
-                &ingest->settlement.queries[slot]);
-}
-
-// Queries the job's items that the current review has not reached yet. Returns false if some must wait.
-static bool query_items(struct ingest *ingest, struct job *job)
-{
-    for (size_t slot = 0; slot < SETTLEMENT_QUERY_MAX;) {
-        if (ingest->settlement.queries[slot].ingest) {
-            slot++;
-            continue;
-        }
-        const struct open_item *item = may_settle(ingest, job) ? open_next_item(job) : NULL;
-        if (!item)
-            return true;
-        // The owner gets the records of events and run requests through takeovers and anti-entropy
-        if (open_is_range(item) ||
-            (is_owner(job) ? evidence_at(ingest->jobs, job, item->first_ms) != EVIDENCE_AWAITED
-                           : ingest->self->wall_ms >= item->query_ms))
-            send_query(ingest, job, item, slot);
-    }
-    ingest->settlement.has_backlog = true;
-    return false;
-}
-
-static void query_backlog(struct ingest *ingest)
-{
-    struct settlement *settlement = &ingest->settlement;
-    for (size_t i = 0; settlement->has_backlog && i < ingest->jobs->count; i++, settlement->next_job++) {
-        struct job *job = ingest->jobs->items[settlement->next_job % ingest->jobs->count];
-        if (job->open && !query_items(ingest, job))
-            return;
-    }
-    settlement->has_backlog = false;
-}
-
-void settlement_tick_job(struct ingest *ingest, struct job *job)
-{
+    struct ingest *ingest = api->ingest;
     if (evidence_refresh(ingest->jobs, job)) {
         open_review_soon(job);
         schedule_job(ingest->schedule, job); // a fixed-delay trigger may be due now
@@ -106,8 +61,16 @@ void settlement_tick_job(struct ingest *ingest, struct job *job)
         schedule_job(ingest->schedule, job);
     }
     open_tidy(ingest->jobs, job);
-    if (job->open)
-        (void)query_items(ingest, job);
+    for (const struct open_item *item; may_settle(ingest, job) && (item = open_next_item(job));) {
+        struct attempts_key key = open_key(api->jobs, job, item);
+        key.due_ms = open_is_range(item) ? item->last_ms : 0;
+        const struct ledger_occurrence subject = jobs_occurrence(job, &key);
+        // The owner gets the records of events and run requests through takeovers and anti-entropy
+        if (open_is_range(item) ||
+            (is_owner(job) ? evidence_at(api->jobs, job, item->first_ms) != EVIDENCE_AWAITED
+                           : api->self->wall_ms >= item->query_ms))
+            inquiry_open(api->self, INQUIRY_DOUBT, &subject, 0, 0);
+    }
 }
 
 // Returns the highest low-water mark (job/low_water_mark.h) among the nodes that have answered.
@@ -281,25 +244,42 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         (void)open_add_range(job, &state, first_ms - 1, newest->key.due_ms - 1);
 }
 
-static void on_history(void *context, struct answer *answer)
+// --- the rule ---
+
+// Returns the doubt, or NULL if it is gone or has to wait for the next review.
+static struct open_item *find_item(struct api *api, struct job *job, const struct ledger_occurrence *of)
 {
-    struct settlement_query *query = context;
-    struct ingest *ingest = query->ingest;
-    struct job *job = jobs_find(ingest->jobs, answer->job);
-    if (job && job->row)
-        open_tidy(ingest->jobs, job);
-    struct open_item *item =
-        job && job->incarnation == query->incarnation ? open_find(job, &query->item) : NULL;
-    if (item && may_settle(ingest, job) && query->return_count == ingest->fleet->contacts.return_count &&
-        query_is_complete(ingest, answer)) {
-        if (open_is_range(item))
-            settle_range(ingest, job, item, answer);
-        else
-            settle_cause(ingest, job, item, answer);
-        schedule_job(ingest->schedule, job);
-    }
-    if (item && query->return_count != ingest->fleet->contacts.return_count)
-        open_review_soon(job);
-    query->ingest = NULL;
-    query_backlog(ingest);
+    if (!job || job->incarnation != of->incarnation || !may_settle(api->ingest, job))
+        return NULL;
+    open_tidy(api->jobs, job);
+    return open_find(job, &(struct open_item){.schedule_version = of->schedule_version,
+                                              .trigger = of->trigger,
+                                              .cause = of->cause,
+                                              .last_ms = of->due_ms});
 }
+
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+{
+    struct job *job = jobs_find(api->jobs, inquiry->subject.job);
+    const struct open_item *item = find_item(api, job, &inquiry->subject);
+    if (!item)
+        return INQUIRY_SETTLED;
+    if (job->spec.is_per_node && jobs_runs_on(api->jobs, job, &api->self->id))
+        query->reach = QUERY_OWN_TASKS;
+    query->filter.since_ms = open_is_range(item) ? item->first_ms : 0;
+    return INQUIRY_ASK;
+}
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    struct job *job = jobs_find(api->jobs, inquiry->subject.job);
+    struct open_item *item = find_item(api, job, &inquiry->subject);
+    if (item) {
+        (open_is_range(item) ? settle_range : settle_cause)(api->ingest, job, item, answer);
+        schedule_job(api->ingest->schedule, job);
+    }
+    return INQUIRY_SETTLED;
+}
+
+const struct inquiry_rule DOUBT_RULE = {ask, judge, .patience_count = UINT32_MAX,
+                                        .parallel_count = BOUND(8, 2)};

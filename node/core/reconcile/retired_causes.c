@@ -1,5 +1,10 @@
-#include "node/core/reconcile/retired_causes.h"
-#include "node/core/backlog/backlog.h"
+// retired_causes.c - finds the events, member changes and upstream results that fired a trigger of a retired
+// schedule (retired_schedules.h) and may have no record.
+//
+// The next schedule takes only causes that arise after it. The job's owner counts those that it saw waiting
+// (triggers/dropped_causes.h). That leaves the ones that arose while the job had no owner, or that reached
+// the owner after the edit. Each gets a skip record under its own occurrence id, so a result from a node that
+// did run it outranks the record. The same holds for the open keys of a join that the next schedule lacks.
 #include "node/core/membership/fleet_membership.h"
 
 #include "crdt/directory_node.h"
@@ -10,9 +15,12 @@
 #include "node/calendar/join_window.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/job_completions.h"
@@ -21,13 +29,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/history_display_rows.h"
-#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
-
-#define DAY_MS (24 * 3600 * 1000LL)
-// Time for which a cause stays listed after its source is gone. It covers the wait for offline nodes.
-#define KEEP_MS (2LL * EVIDENCE_WAIT_MS)
 
 struct collection { // one trigger whose causes are being collected
     struct ingest *ingest;
@@ -35,12 +37,9 @@ struct collection { // one trigger whose causes are being collected
     const struct job *former;
     const struct definition_trigger *trigger;
     uint16_t index;
+    const struct zone *zone;
+    uint64_t delay_ms; // until this node's turn
 };
-
-static int compare_with_key(const void *element, const void *key)
-{
-    return attempts_key_compare(&((const struct retired_cause *)element)->key, key);
-}
 
 static bool is_in_schedule(const struct retired_item *item, int64_t at_ms)
 {
@@ -54,37 +53,49 @@ static bool is_in_memory(const struct ingest *ingest, const struct retired_item 
     return job && job->incarnation == item->incarnation && attempts_is_known(&job->attempts, key);
 }
 
-bool retired_causes_may_be_waiting(const struct ingest *ingest, const struct retired_item *item)
+static void add_cause(const struct collection *of, const struct hash *id, struct inquiry_cause cause,
+                      bool is_throttled)
 {
-    const struct job *job = jobs_find(ingest->jobs, item->job);
-    if (!job || !job->row || job->incarnation != item->incarnation)
-        return false;
-    for (size_t i = 0;
-         !item->is_per_node && job->ownership.role != OWNER_STATE_OWNER && i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
-        if (open && attempts_is_event(&due->key) && due->key.schedule_version == item->schedule_version &&
-            (fleet_is_offline(ingest->fleet, &open->epoch.node) ||
-             evidence_is_delivering(ingest->jobs, &open->epoch.node)))
-            return true;
-    }
-    return backlog_has_schedule(job, item->schedule_version);
+    struct retired_item *item = of->item;
+    const struct attempts_key key = cause_key(of->ingest->sources, of->former, of->index, id);
+    const uint64_t hash = attempts_key_hash(item->job, item->incarnation, &key);
+    struct blackout *blackout = NULL;
+    if (is_in_memory(of->ingest, item, &key) || hash_index_get(&item->asked, hash) ||
+        blackout_open(of->former->former, of->zone, &blackout, &(struct trigger_error){0}) == DUE_REFUSED)
+        return;
+    const struct job *current = jobs_find(of->ingest->jobs, item->job);
+    const struct ledger_skip end = dropped_end_outcome(item->is_deleted, current && current->spec.is_paused);
+    const char *limit = blackout ? due_limit(blackout->limits, cause.at_ms) : NULL;
+    const struct reason throttled = reason_make(REASON_EVENT_THROTTLED, of->trigger->throttle_ms);
+    const struct ledger_occurrence run = jobs_occurrence(of->former, &key);
+    cause.since_ms = cause.since_ms ? cause.since_ms : cause.at_ms;
+    cause.status = limit || is_throttled ? LEDGER_SKIPPED : end.status;
+    // If the schedule's end is unknown, only another node's task shows that it was still in force
+    cause.condition = item->is_end_unknown ? INQUIRY_IF_ELSEWHERE
+                      : item->is_per_node  ? INQUIRY_IF_NOT_HERE
+                                           : INQUIRY_IF_NOWHERE;
+    cause.origin = INQUIRY_RETIRED;
+    hash_index_put(&item->asked, hash, 1);
+    inquiry_open_cause(of->ingest->self, &run, &cause,
+                       limit          ? limit
+                       : is_throttled ? throttled.packed
+                                      : end.reason,
+                       of->delay_ms);
+    blackout_free(blackout);
 }
 
-void retired_causes_add(struct ingest *ingest, struct retired_item *item, struct retired_cause cause)
+static struct collection collection_of(struct ingest *ingest, const struct retired_view *view,
+                                       uint16_t trigger)
 {
-    struct retired_causes *causes = &item->causes;
-    size_t at;
-    cause.forget_ms = MAX_OF(cause.forget_ms, ingest->self->wall_ms) + KEEP_MS;
-    if (!sorted_find(SORTED(causes->items, causes->count, compare_with_key), &cause.key, &at))
-        *SORTED_INSERT(causes->items, causes->count, causes->capacity, at) = cause;
-    causes->items[at].is_settled |= is_in_memory(ingest, item, &cause.key);
+    return (struct collection){ingest,  view->item, &view->job, &view->definition.triggers[trigger],
+                               trigger, view->zone, 0};
 }
 
-static void add_cause(const struct collection *of, const struct hash *id, struct retired_cause cause)
+void retired_causes_add(struct ingest *ingest, const struct retired_view *view,
+                        const struct attempts_key *key, struct inquiry_cause cause)
 {
-    cause.key = cause_key(of->ingest->sources, of->former, of->index, id);
-    retired_causes_add(of->ingest, of->item, cause);
+    const struct collection of = collection_of(ingest, view, key->trigger);
+    add_cause(&of, &key->cause, cause, false);
 }
 
 // Returns true if the event came after the edit, which may have been within the same millisecond.
@@ -116,12 +127,11 @@ static void collect_events(const struct collection *of)
                                                SIZE_MAX};
     (void)event_throttle_decide(items, count, &rules, INT64_MAX);
     for (size_t i = 0; i < count; i++)
-        add_cause(of, &events[i]->id.hash,
-                  (struct retired_cause){.root = {.time_ms = items[i].at_ms, .cause = events[i]->id.hash},
-                                         .at_ms = items[i].at_ms,
-                                         .forget_ms = events[i]->expires_ms,
-                                         .is_throttled = items[i].decision == EVENT_THROTTLE_THROTTLED,
-                                         .is_settled = items[i].decision == EVENT_THROTTLE_ABSORBED});
+        if (items[i].decision != EVENT_THROTTLE_ABSORBED)
+            add_cause(of, &events[i]->id.hash,
+                      (struct inquiry_cause){.root = {.time_ms = items[i].at_ms, .cause = events[i]->id.hash},
+                                             .at_ms = items[i].at_ms},
+                      items[i].decision == EVENT_THROTTLE_THROTTLED);
 }
 
 static void collect_members(const struct collection *of)
@@ -132,16 +142,17 @@ static void collect_members(const struct collection *of)
         if (is_in_schedule(of->item, change->at_ms) &&
             triggers_matches_member(of->ingest->self, of->former->former, of->trigger, change))
             add_cause(of, &change->cause,
-                      (struct retired_cause){.root.cause = change->cause, .at_ms = change->at_ms});
+                      (struct inquiry_cause){.root.cause = change->cause, .at_ms = change->at_ms}, false);
     }
 }
 
-static void collect_upstream(const struct collection *of, const struct zone *zone)
+static void collect_upstream(const struct collection *of)
 {
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     struct trigger *window = NULL;
     struct trigger_error error;
-    if (window_is_set(of->trigger) && window_compile(of->former->former, of->trigger, zone, &window, &error))
+    if (window_is_set(of->trigger) &&
+        window_compile(of->former->former, of->trigger, of->zone, &window, &error))
         return;
     const struct upstream_trigger upstream = {of->item->job, of->trigger, of->index, window,
                                               of->item->since_ms};
@@ -153,33 +164,41 @@ static void collect_upstream(const struct collection *of, const struct zone *zon
             completions_find(&upstream, &view, i, &found) &&
             completions_last_end_ms(&view, &found) == result->ended_ms)
             add_cause(of, &found.cause,
-                      (struct retired_cause){.root = upstream_key_of(&upstream, result).root,
-                                             .at_ms = result->ended_ms});
+                      (struct inquiry_cause){.root = upstream_key_of(&upstream, result).root,
+                                             .at_ms = result->ended_ms},
+                      false);
     }
     trigger_free(window);
 }
 
-bool retired_causes_is_join_continued(const struct ingest *ingest, const struct job *former, uint16_t trigger)
+static void open_search(const struct collection *of, enum inquiry_kind kind)
 {
-    const struct job *job = jobs_find(ingest->jobs, former->name);
-    return job && job->row && trigger < job->trigger_count &&
-           stored_joins_id(ingest->sources, job, trigger) ==
-               stored_joins_id(ingest->sources, former, trigger);
+    const struct attempts_key key =
+        cause_key(of->ingest->sources, of->former, of->index, &(struct hash){{0}});
+    const struct ledger_occurrence subject = jobs_occurrence(of->former, &key);
+    if (of->item->is_closed[of->index])
+        return;
+    inquiry_open(of->ingest->self, kind, &subject, of->delay_ms, 0);
+    of->item->needs_end = true;
 }
 
+// Adds the keys that a join waited for, unless the job's present schedule has the same join and so takes them
+// over.
 static void collect_open_keys(const struct collection *of)
 {
-    const struct stored_joins *stored = &of->ingest->sources->stored_joins;
-    const uint64_t id = stored_joins_id(of->ingest->sources, of->former, of->index);
-    const size_t count =
-        retired_causes_is_join_continued(of->ingest, of->former, of->index) ? 0 : stored->count;
-    for (size_t i = 0; i < count; i++) {
-        const struct stored_joins_key *key = &stored->keys[i];
-        if (key->join == id && key->schedule_version == of->item->schedule_version)
-            add_cause(of, &key->cause,
-                      (struct retired_cause){
-                          .root = key->root, .at_ms = of->item->until_ms, .opened_ms = of->item->until_ms});
-    }
+    struct trigger_sources *sources = of->ingest->sources;
+    const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
+    const uint64_t id = joins_id(sources, of->former, of->index);
+    if (job && job->row && of->index < job->trigger_count && joins_id(sources, job, of->index) == id)
+        return;
+    struct join *join = stored_joins_get(sources, id);
+    for (size_t i = 0; i < join->count; i++)
+        if (join->keys[i].is_own && joins_is_open(&join->keys[i], of->trigger))
+            add_cause(of, &join->keys[i].cause,
+                      (struct inquiry_cause){.root = join->keys[i].key.root, .at_ms = of->item->until_ms},
+                      false);
+    stored_joins_clear(sources, join);
+    open_search(of, INQUIRY_ENDED_JOIN);
 }
 
 static bool follows_own_task(const struct collection *of, const struct job *upstream)
@@ -226,129 +245,70 @@ static bool has_lost_tasks(const struct collection *of)
     return !local_cause_find_origin(jobs, of->former, of->trigger, &of->ingest->self->id);
 }
 
-// A node that was cut off brings its events along for as long as they are valid. Upstream results and member
-// changes are of interest only when they are fresh.
-static int64_t arrival_until_ms(const struct retired_item *item, enum definition_trigger_kind kind)
+bool retired_causes_collect(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms)
 {
-    if (kind == DEFINITION_EVENT)
-        return item->until_ms + RETIRED_DAYS * DAY_MS;
-    return kind == DEFINITION_AFTER || kind == DEFINITION_MEMBER ? item->until_ms + COMPLETIONS_WINDOW_MS : 0;
-}
-
-int64_t retired_causes_until_ms(const struct retired_item *item, const struct job *former)
-{
-    int64_t until_ms = 0;
-    for (size_t i = 0; i < item->trigger_count; i++)
-        until_ms = MAX_OF(until_ms, arrival_until_ms(item, former->former->triggers[i].kind));
-    return until_ms;
-}
-
-void retired_causes_collect(struct ingest *ingest, struct retired_item *item, const struct job *former,
-                            const struct zone *zone)
-{
-    struct retired_causes *causes = &item->causes;
-    size_t kept = 0;
-    for (size_t i = 0; i < causes->count; i++)
-        if (causes->items[i].forget_ms > ingest->self->wall_ms)
-            causes->items[kept++] = causes->items[i];
-    causes->count = kept;
-    for (uint16_t i = 0; i < item->trigger_count; i++) {
-        const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
-        if (item->has_upstream && !item->is_collected && !item->is_closed[i])
-            item->was_missed |= awaits_own_task(&of) && has_lost_tasks(&of);
-        if (of.trigger->kind == DEFINITION_AFTER && of.trigger->all)
+    struct retired_item *item = view->item;
+    for (uint16_t i = 0; delay_ms != UINT64_MAX && i < item->trigger_count; i++) {
+        struct collection of = collection_of(ingest, view, i);
+        of.delay_ms = delay_ms;
+        if (item->has_upstream && !item->is_collected && (item->was_missed || awaits_own_task(&of)) &&
+            has_lost_tasks(&of))
+            open_search(&of, INQUIRY_LOST_TASKS);
+        if (of.trigger->kind == DEFINITION_AFTER && of.trigger->all && !item->is_collected)
             collect_open_keys(&of);
         if (of.trigger->kind == DEFINITION_EVENT)
             collect_events(&of);
-        else if (item->is_collected && ingest->self->wall_ms > arrival_until_ms(item, of.trigger->kind))
-            continue;
         else if (of.trigger->kind == DEFINITION_MEMBER)
             collect_members(&of);
         else if (of.trigger->kind == DEFINITION_AFTER)
-            collect_upstream(&of, zone);
+            collect_upstream(&of);
     }
-    item->is_collected = true;
+    item->is_collected |= delay_ms != UINT64_MAX;
+    return due_count_kind(&view->definition, DEFINITION_EVENT) ||
+           due_count_kind(&view->definition, DEFINITION_MEMBER) ||
+           due_count_kind(&view->definition, DEFINITION_AFTER);
 }
 
-void retired_causes_collect_missed(struct ingest *ingest, struct retired_item *item, const struct job *former,
-                                   const struct history *history)
+// --- upstream results for which only other nodes ran their task ---
+//
+// A node that was offline until after the edit is no longer sent those results, and one whose own upstream
+// task ends after the edit may no longer follow it.
+
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
-    int64_t since_ms = MAX_OF(item->since_ms, item->until_ms - RETIRED_MISSED_MS);
-    since_ms = MAX_OF(since_ms, stamp_wall_ms(former->former->nodes_since));
-    since_ms = MAX_OF(since_ms, self ? directory_node_joined_ms(self) : 0);
-    for (uint16_t i = 0; i < item->trigger_count; i++) {
-        const struct collection of = {ingest, item, former, &former->former->triggers[i], i};
-        const size_t count = has_lost_tasks(&of) ? history->count : 0;
-        for (size_t k = 0; k < count; k++) {
-            const struct history_item *row = &history->items[k];
-            const int64_t at_ms =
-                MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), item->until_ms);
-            if (row->run_count && at_ms > since_ms && row->incarnation == item->incarnation &&
-                row->key.schedule_version == item->schedule_version && row->key.trigger == i &&
-                attempts_is_event(&row->key) && hash_is_zero(&row->root.request))
-                add_cause(&of, &row->key.cause, (struct retired_cause){.root = row->root, .at_ms = at_ms});
-        }
+    query->filter = inquiry_page(inquiry, inquiry->subject.job, api->self->wall_ms);
+    return INQUIRY_ASK;
+}
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    CLEANUP(retired_view_deinit) struct retired_view view = {0};
+    const struct ledger_occurrence *of = &inquiry->subject;
+    if (retired_view_init(&view, api->ingest, of))
+        return INQUIRY_SETTLED;
+    const int64_t since_ms =
+        MAX_OF(MAX_OF(view.item->since_ms, stamp_wall_ms(view.definition.nodes_since)),
+               directory_node_joined_ms(directory_find(&api->self->directory, &api->self->id)));
+    const bool has_more = inquiry_turn_page(inquiry, &answer->history);
+    bool was_present = false;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *row = &answer->history.items[i];
+        const int64_t at_ms =
+            MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), view.item->until_ms);
+        if (!row->run_count || at_ms <= since_ms || row->incarnation != of->incarnation ||
+            row->key.schedule_version != of->schedule_version || row->key.trigger != of->trigger ||
+            !attempts_is_event(&row->key) || !hash_is_zero(&row->root.request))
+            continue;
+        // The local disk reaches further back than the page
+        was_present |= node_id_equal(&row->key.target, &api->self->id) && at_ms >= inquiry->page_ms &&
+                       at_ms < view.item->until_ms;
+        retired_causes_add(api->ingest, &view, &row->key,
+                           (struct inquiry_cause){.root = row->root, .at_ms = at_ms});
     }
+    if (has_more && !was_present && inquiry->page_ms > since_ms)
+        return INQUIRY_ASK;
+    return answer->unreachable_count ? INQUIRY_WAIT : INQUIRY_SETTLED;
 }
 
-int64_t retired_causes_known_since_ms(const struct ingest *ingest, const char *job,
-                                      const struct history *history, size_t limit)
-{
-    const struct jobs_retention retention = jobs_retention(ingest->jobs, job);
-    int64_t oldest_ms = INT64_MAX;
-    if ((!retention.keep_runs || history->count < retention.keep_runs) && (!limit || history->count < limit))
-        return retention.since_ms;
-    for (size_t i = 0; i < history->count; i++)
-        oldest_ms = MIN_OF(oldest_ms, history_time_ms(&history->items[i]));
-    return MAX_OF(retention.since_ms, oldest_ms);
-}
-
-// Returns the wall time since which the cause may have a record.
-static int64_t first_ms_of(const struct retired_cause *cause)
-{
-    return cause->opened_ms ? cause->opened_ms : cause->at_ms;
-}
-
-// Returns true if the row is the cause's run on any node, or a skip record with a count that covers its time.
-static bool is_about(const struct history_item *row, const struct retired_cause *cause)
-{
-    if (cause->opened_ms) // a join's key outlasts schedules, and no count includes it while it is open
-        return row->key.trigger == cause->key.trigger && hash_equal(&row->key.cause, &cause->key.cause) &&
-               (row->run_count || !attempts_is_provisional(row->reason) ||
-                row->key.schedule_version == cause->key.schedule_version);
-    return row->key.schedule_version == cause->key.schedule_version &&
-           row->key.trigger == cause->key.trigger &&
-           (hash_is_zero(&row->key.cause)
-                ? row->key.due_ms <= cause->at_ms && cause->at_ms <= row->last_due_ms
-                : hash_equal(&row->key.cause, &cause->key.cause));
-}
-
-void retired_causes_match(struct ingest *ingest, struct retired_item *item, const struct history *history,
-                          bool is_complete)
-{
-    const int64_t since_ms = retired_causes_known_since_ms(ingest, item->job, history, 0);
-    for (size_t i = 0; i < item->causes.count; i++) {
-        struct retired_cause *cause = &item->causes.items[i];
-        bool is_seen = false;
-        for (size_t k = 0; k < history->count && !cause->is_settled; k++) {
-            const struct history_item *row = &history->items[k];
-            if (row->incarnation != item->incarnation || !is_about(row, cause))
-                continue;
-            is_seen = true;
-            cause->is_settled = !item->is_per_node || node_id_equal(&row->key.target, &cause->key.target);
-        }
-        // If the schedule's end is unknown, only another node's task shows that it was still in force
-        cause->is_settled |=
-            first_ms_of(cause) < since_ms || (is_complete && item->is_end_unknown && !is_seen);
-    }
-}
-
-int64_t retired_causes_first_ms(const struct retired_causes *causes)
-{
-    int64_t first_ms = INT64_MAX;
-    for (size_t i = 0; i < causes->count; i++)
-        if (!causes->items[i].is_settled)
-            first_ms = MIN_OF(first_ms, first_ms_of(&causes->items[i]));
-    return first_ms;
-}
+const struct inquiry_rule LOST_TASKS_RULE = {ask, judge, .parallel_count = 1, .wait_min_ms = RETIRED_NEXT_MS,
+                                             .wait_max_ms = EVIDENCE_WAIT_MS};

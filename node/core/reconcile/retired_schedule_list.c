@@ -30,10 +30,8 @@
 
 void retired_deinit(struct retired_schedules *retired)
 {
-    for (size_t i = 0; i < retired->count; i++) {
-        free(retired->items[i].causes.items);
-        free(retired->items[i].joins.keys);
-    }
+    for (size_t i = 0; i < retired->count; i++)
+        hash_index_deinit(&retired->items[i].asked);
     free(retired->items);
     *retired = (struct retired_schedules){0};
 }
@@ -63,8 +61,7 @@ struct retired_item *retired_find(struct retired_schedules *retired, const char 
 
 void retired_remove(struct retired_schedules *retired, struct retired_item *item)
 {
-    free(item->causes.items);
-    free(item->joins.keys);
+    hash_index_deinit(&item->asked);
     SORTED_REMOVE(retired->items, retired->count, (size_t)(item - retired->items));
 }
 
@@ -95,6 +92,20 @@ static void raise_decided(struct retired_item *item, size_t trigger, int64_t dec
 {
     if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
         item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
+}
+
+static void wake(struct ingest *ingest, const struct retired_item *item, uint64_t delay_ms)
+{
+    const struct ledger_occurrence subject = attempts_occurrence(
+        item->job, item->incarnation, &(struct attempts_key){.schedule_version = item->schedule_version});
+    inquiry_open(ingest->self, INQUIRY_SCHEDULE, &subject, delay_ms, 0);
+}
+
+void retired_wake(struct ingest *ingest, int64_t since_ms)
+{
+    for (size_t i = 0; since_ms != INT64_MAX && i < ingest->retired.count; i++)
+        if (ingest->retired.items[i].until_ms >= since_ms && ingest->retired.items[i].is_collected)
+            wake(ingest, &ingest->retired.items[i], RETIRED_FIRST_MS);
 }
 
 // `selected_ms` is the time of the last edit that may have added this node to a per-node schedule, or 0.
@@ -131,7 +142,7 @@ static void add_item(struct ingest *ingest, const struct retired_item *fields, c
                               ingest->self->now_ms < ingest->fleet->returned_ms + RETIRED_FIRST_MS);
     // An event must be noted before it expires
     const bool has_causes = is_present && job->spec.has_event_trigger;
-    item.check_ms = ingest->self->now_ms + (has_causes ? 0 : RETIRED_FIRST_MS);
+    wake(ingest, &item, has_causes ? 0 : RETIRED_FIRST_MS);
     *SORTED_INSERT(retired->items, retired->count, retired->capacity, at) = item;
 }
 

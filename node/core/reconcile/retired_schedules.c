@@ -7,27 +7,21 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
+#include "node/core/backlog/backlog.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
-#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/history_query.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/reconcile/open_settlement.h"
+#include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
-#include "node/core/triggers/dropped_causes.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/history_display_rows.h"
 #include "proto/base/arena.h"
-#include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
@@ -36,19 +30,9 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-struct item_view { // a retired schedule, rebuilt from its old definition
-    struct quarantine_scope scope;
-    struct retired_item *item;
-    struct job job;
-    struct definition definition;
-    struct arena arena;
-    const struct zone *zone;
-    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
-};
-
 // --- choosing the responsible node ---
 
-static void view_deinit(struct item_view *view)
+void retired_view_deinit(struct retired_view *view)
 {
     quarantine_leave(&view->scope);
     for (size_t i = 0; i < COUNT_OF(view->triggers); i++)
@@ -56,19 +40,18 @@ static void view_deinit(struct item_view *view)
     arena_deinit(&view->arena);
 }
 
-enum view_outcome { VIEW_OBSOLETE = 1, VIEW_NEEDS_ZONE };
-
-// Rebuilds the schedule. Returns 0 or a view_outcome; call view_deinit in either case. `view->job` is a
-// stand-in, valid as long as the view.
-static int view_init(struct item_view *view, struct ingest *ingest, struct retired_item *item)
+int retired_view_init(struct retired_view *view, struct ingest *ingest, const struct ledger_occurrence *of)
 {
-    const struct table_record *record = table_find_record(&ingest->self->table, &item->definition);
+    struct retired_item *item =
+        retired_find(&ingest->retired, of->job, of->incarnation, of->schedule_version);
+    const struct table_record *record =
+        item ? table_find_record(&ingest->self->table, &item->definition) : NULL;
     const char *problem;
-    *view = (struct item_view){.item = item};
+    *view = (struct retired_view){.item = item};
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
         quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)) ||
         item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
-        return VIEW_OBSOLETE;
+        return RETIRED_OBSOLETE;
     view->scope = quarantine_enter(&ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash,
                                    record->stamp, item->job);
     table_record_definition(record, &view->arena, &view->definition);
@@ -86,16 +69,17 @@ static int view_init(struct item_view *view, struct ingest *ingest, struct retir
     for (size_t i = 0; zone && i < item->trigger_count; i++) {
         struct trigger_error error;
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
-            return VIEW_OBSOLETE; // this build cannot compile the trigger, so it has no due times
+            return RETIRED_OBSOLETE; // this build cannot compile the trigger, so it has no due times
     }
     ingest->self->effort.calendar_steps += due_compile_steps(&view->definition);
     view->zone = zone;
-    return zone ? 0 : VIEW_NEEDS_ZONE;
+    return zone ? 0 : RETIRED_NEEDS_ZONE;
 }
 
 // Ranks the nodes for the old definition, excluding peers that joined after the schedule ended and so never
 // knew it.
-static void rank_candidates(struct ingest *ingest, const struct item_view *view, struct owner_rank *ret_rank)
+static void rank_candidates(struct ingest *ingest, const struct retired_view *view,
+                            struct owner_rank *ret_rank)
 {
     AUTO_FREE struct node_id *late = NULL;
     size_t count = 0, capacity = 0;
@@ -106,25 +90,26 @@ static void rank_candidates(struct ingest *ingest, const struct item_view *view,
     owner_rank(ingest->jobs, &view->job, late, count, ret_rank);
 }
 
-// Returns true if this node should now record the missing outcomes of a replaced or deleted schedule. The
-// node that ranks first for the job does so at once. Each lower-ranked node steps in after a delay, because
-// the nodes above it may lack the old definition. A node that has seen a claim without an outcome does not
-// wait.
-static bool is_responsible(struct ingest *ingest, const struct item_view *view)
+// Returns the time in ms until this node should record the missing outcomes, or UINT64_MAX if other nodes do.
+// The node that ranks first for the job begins. Each lower-ranked node steps in after a delay, because the
+// nodes above it may lack the old definition. A node that has seen a claim without an outcome does not wait
+// for them.
+static uint64_t turn_delay_ms(struct ingest *ingest, const struct retired_view *view)
 {
-    struct owner_rank rank;
+    struct owner_rank rank = {.nodes = {ingest->self->id}, .count = 1};
     if (view->job.spec.is_per_node)
-        return jobs_runs_on(ingest->jobs, &view->job, &ingest->self->id);
-    if (view->item->has_claims)
-        return true;
-    rank_candidates(ingest, view, &rank);
-    for (size_t i = 0; i < rank.count && fleet_is_settled(ingest->fleet); i++)
+        rank.count = jobs_runs_on(ingest->jobs, &view->job, &ingest->self->id);
+    else if (!view->item->has_claims)
+        rank_candidates(ingest, view, &rank);
+    for (size_t i = 0; i < rank.count; i++)
         if (node_id_equal(&rank.nodes[i], &ingest->self->id))
-            return ingest->self->now_ms >= view->item->added_ms + i * RETIRED_NEXT_MS;
-    return false;
+            return MAX_OF(view->item->added_ms + (i ? i * RETIRED_NEXT_MS : RETIRED_FIRST_MS),
+                          ingest->self->now_ms) -
+                   ingest->self->now_ms;
+    return UINT64_MAX;
 }
 
-static bool is_undecided(const struct item_view *view, size_t trigger)
+static bool is_undecided(const struct retired_view *view, size_t trigger)
 {
     int64_t due_ms;
     return view->triggers[trigger] && !view->item->is_closed[trigger] &&
@@ -132,29 +117,8 @@ static bool is_undecided(const struct item_view *view, size_t trigger)
            due_ms <= view->item->until_ms;
 }
 
-static bool has_causes(const struct retired_item *item)
-{
-    return retired_causes_first_ms(&item->causes) != INT64_MAX;
-}
-
-static bool must_ask(const struct ingest *ingest, const struct retired_item *item)
-{
-    return item->was_missed && ingest->self->now_ms >= item->ask_ms && fleet_is_settled(ingest->fleet);
-}
-
-// Removes an item whose due times and claims all have an outcome, unless it has or may yet get causes.
-static void finish(struct ingest *ingest, const struct item_view *view)
-{
-    struct retired_item *item = view->item;
-    item->is_idle = true;
-    item->check_ms = ingest->self->now_ms + RETIRED_IDLE_MS;
-    if (!has_causes(item) && !item->was_missed && !retired_joins_next(ingest, item, &view->job) &&
-        ingest->self->wall_ms >= retired_causes_until_ms(item, &view->job))
-        retired_remove(&ingest->retired, item);
-}
-
 // Returns true if all due times and claims have an outcome.
-static bool is_done(const struct item_view *view)
+static bool is_done(const struct retired_view *view)
 {
     bool is_closed = true, is_undecided_here = false;
     for (size_t i = 0; i < view->item->trigger_count; i++) {
@@ -166,85 +130,6 @@ static bool is_done(const struct item_view *view)
     // arrival, which the owner does not track.
     return !view->item->has_claims &&
            (is_closed || (!view->item->is_deleted && !view->item->has_upstream && !is_undecided_here));
-}
-
-static answer_callback on_history, on_upstream_history;
-
-// Queries the history of a retired schedule. The local disk nearly always suffices.
-static void send_query(struct ingest *ingest, const struct retired_item *item, enum query_reach reach)
-{
-    int64_t since_ms =
-        item->incarnation == RETIRED_UNKNOWN ? item->since_ms : item->until_ms - RETIRED_OPEN_MS;
-    for (size_t i = 0; i < item->trigger_count && !item->is_idle; i++)
-        since_ms = MIN_OF(since_ms, item->decided_ms[i]);
-    since_ms = MIN_OF(since_ms, retired_causes_first_ms(&item->causes) - RETIRED_OPEN_MS);
-    if (item->was_missed)
-        since_ms = MIN_OF(since_ms, item->until_ms - RETIRED_MISSED_MS - RETIRED_OPEN_MS);
-    // The record of a cause is filed under the time at which it was written
-    const int64_t until_ms =
-        MAX_OF(item->until_ms, has_causes(item) || item->was_missed ? ingest->self->wall_ms : 0);
-    struct effect_query query = {.kind = EFFECT_QUERY_DUE,
-                                 .job = item->job,
-                                 .since_ms = since_ms,
-                                 .until_ms = until_ms + CLOCK_HORIZON_MS};
-    ingest->retired.queried = *item;
-    ingest->retired.is_querying = true;
-    query_start(ingest, query, reach, on_history, ingest);
-}
-
-// Queries all nodes for the latest runs of one upstream job of a retired join.
-static void start_join_query(struct ingest *ingest, const struct retired_item *item, const char *upstream)
-{
-    const struct effect_query filter = {.kind = EFFECT_QUERY_RUNS,
-                                        .job = upstream,
-                                        .until_ms = item->until_ms,
-                                        .limit = RETIRED_JOINS_RUN_COUNT};
-    ingest->retired.queried = *item;
-    ingest->retired.is_querying = true;
-    query_start(ingest, filter, QUERY_FLEET, on_upstream_history, ingest);
-}
-
-static void check_item(struct ingest *ingest, struct retired_item *item)
-{
-    struct item_view view;
-    item->check_ms = ingest->self->now_ms + RETIRED_RECHECK_MS;
-    if (item->incarnation == RETIRED_UNKNOWN) {
-        if (fleet_is_settled(ingest->fleet))
-            send_query(ingest, item, QUERY_FLEET);
-        return;
-    }
-    int outcome = view_init(&view, ingest, item);
-    if (!outcome)
-        retired_causes_collect(ingest, item, &view.job, view.zone);
-    const char *upstream = outcome ? NULL : retired_joins_next(ingest, item, &view.job);
-    const bool has_work =
-        !outcome && (has_causes(item) || must_ask(ingest, item) || !(item->is_idle || is_done(&view)));
-    if (outcome == VIEW_OBSOLETE)
-        retired_remove(&ingest->retired, item);
-    else if (ingest->self->now_ms < item->added_ms + RETIRED_FIRST_MS)
-        item->check_ms = item->added_ms + RETIRED_FIRST_MS;
-    else if (upstream && fleet_is_settled(ingest->fleet) && is_responsible(ingest, &view))
-        start_join_query(ingest, item, upstream);
-    else if (has_work && is_responsible(ingest, &view))
-        send_query(ingest, item, QUERY_LOCAL);
-    else if (!outcome && (item->is_idle || is_done(&view)))
-        finish(ingest, &view);
-    view_deinit(&view);
-}
-
-void retired_tick(struct ingest *ingest)
-{
-    const uint64_t *steps = &ingest->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
-    struct retired_schedules *retired = &ingest->retired;
-    size_t count = retired->count;
-    for (size_t i = 0, checked = 0;
-         i < count && checked < RETIRED_CHECK_COUNT && *steps < steps_max && !retired->is_querying; i++) {
-        struct retired_item *item = retired->count ? &retired->items[retired->next++ % retired->count] : NULL;
-        if (!item || ingest->self->now_ms < item->check_ms)
-            continue;
-        checked++;
-        check_item(ingest, item);
-    }
 }
 
 // --- processing query results ---
@@ -275,7 +160,8 @@ static bool is_usable(const struct ingest *ingest, const struct retired_item *it
 
 // Advances each trigger's cursor (the time up to which all due times are handled) over the records in the
 // query result, stopping at the first due time without a record. The history must be sorted.
-static void advance_cursors(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
+static void advance_cursors(struct ingest *ingest, const struct retired_view *view,
+                            const struct answer *answer)
 {
     struct retired_item *item = view->item;
     for (size_t i = 0; i < item->trigger_count; i++) // nothing is missed below the low-water mark
@@ -295,7 +181,7 @@ static void advance_cursors(struct ingest *ingest, const struct item_view *view,
 
 // Returns the end of the gap without records that follows `after`: 1 ms before the next due time that has a
 // record, or the end of the schedule if there is none.
-static int64_t gap_end_ms(const struct ingest *ingest, const struct item_view *view,
+static int64_t gap_end_ms(const struct ingest *ingest, const struct retired_view *view,
                           const struct answer *answer, const struct attempts_key *after)
 {
     for (size_t i = answer->history.count; i-- > 0;) {
@@ -396,15 +282,15 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
     return state;
 }
 
-static void write_skip(struct ingest *ingest, const struct item_view *view, const struct ledger_skip *skip)
+static void write_skip(struct ingest *ingest, const struct retired_view *view, const struct ledger_skip *skip)
 {
     struct job *job = jobs_find(ingest->jobs, view->job.name);
     skip_write(ingest->runs, job && job->incarnation == view->job.incarnation ? job : NULL, *skip,
                (struct skip_options){0});
 }
 
-static void close_claim(struct ingest *ingest, const struct item_view *view, const struct history_item *due,
-                        enum claim_state state)
+static void close_claim(struct ingest *ingest, const struct retired_view *view,
+                        const struct history_item *due, enum claim_state state)
 {
 
     const struct history_run *run = &due->runs[due->run_count - 1];
@@ -431,14 +317,14 @@ static void close_unknown(struct ingest *ingest, const struct answer *answer)
             (job && job->incarnation == due->incarnation && attempts_find(&job->attempts, &due->key)) ||
             is_running(ingest, answer, &due->runs[due->run_count - 1]))
             continue;
-        const struct item_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
+        const struct retired_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
         close_claim(ingest, &view, due,
                     history_time_ms(due) <= ingest->self->wall_ms ? CLAIM_LOST : CLAIM_ABANDONED);
     }
 }
 
 // Records an outcome for each abandoned or lost claim. Returns false if a run is still in progress.
-static bool close_claims(struct ingest *ingest, const struct item_view *view, const struct answer *answer)
+static bool close_claims(struct ingest *ingest, const struct retired_view *view, const struct answer *answer)
 {
     bool is_finished = true;
     for (size_t i = 0; i < answer->history.count; i++) {
@@ -464,7 +350,7 @@ static bool has_open_claims(const struct ingest *ingest, const struct retired_it
 
 // Returns the job that tells what this node knows of the schedule's history (job/evidence.h). The stand-in
 // for a deleted job knows nothing.
-static const struct job *evidence_job(const struct ingest *ingest, const struct item_view *view)
+static const struct job *evidence_job(const struct ingest *ingest, const struct retired_view *view)
 {
     const struct job *job = jobs_find(ingest->jobs, view->job.name);
     bool is_same = job && job->row && job->incarnation == view->job.incarnation && !job->spec.is_per_node;
@@ -473,7 +359,7 @@ static const struct job *evidence_job(const struct ingest *ingest, const struct 
 
 // Writes one skip record for the next consecutive due times that have no record yet and were missed for the
 // same reason. Returns false if no such due times remain, or if an offline node may have run them.
-static bool settle_range(struct ingest *ingest, const struct item_view *view, const struct answer *answer,
+static bool settle_range(struct ingest *ingest, const struct retired_view *view, const struct answer *answer,
                          size_t trigger, uint64_t search_limit)
 {
     struct retired_item *item = view->item;
@@ -518,49 +404,37 @@ static bool settle_range(struct ingest *ingest, const struct item_view *view, co
     return true;
 }
 
-// Writes a skip record for each cause that has no record, unless an offline node may have run it.
-static void settle_causes(struct ingest *ingest, const struct item_view *view)
+// Returns true if the causes may still wait for their turn in a backlog: in ours, or in that of a node that
+// went offline during a run of the schedule.
+static bool may_be_waiting(const struct ingest *ingest, const struct retired_item *item)
 {
-    const struct job *job = evidence_job(ingest, view);
-    const int64_t horizon_ms = evidence_query_horizon_ms(ingest->jobs, job);
-    struct blackout *blackout = NULL;
-    struct trigger_error error;
-    const struct job *current = jobs_find(ingest->jobs, view->job.name);
-    if (retired_causes_may_be_waiting(ingest, view->item))
-        return;
-    if (!has_causes(view->item) ||
-        blackout_open(&view->definition, view->zone, &blackout, &error) == DUE_REFUSED)
-        return;
-    for (size_t i = 0; i < view->item->causes.count; i++) {
-        struct retired_cause *cause = &view->item->causes.items[i];
-        if (cause->is_settled ||
-            evidence_judge(ingest->jobs, job, horizon_ms, cause->at_ms) == EVIDENCE_AWAITED)
-            continue;
-        struct ledger_skip skip =
-            dropped_end_outcome(view->item->is_deleted, current && current->spec.is_paused);
-        const char *limit = blackout ? due_limit(blackout->limits, cause->at_ms) : NULL;
-        struct reason reason = {0};
-        if (limit) {
-            skip = (struct ledger_skip){.status = LEDGER_SKIPPED, .reason = limit};
-        } else if (cause->at_ms < horizon_ms) {
-            reason = evidence_why_unknown(ingest->jobs, job);
-            skip = (struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed};
-        } else if (cause->is_throttled) {
-            reason = reason_make(REASON_EVENT_THROTTLED,
-                                 view->definition.triggers[cause->key.trigger].throttle_ms);
-            skip = (struct ledger_skip){.status = LEDGER_SKIPPED, .reason = reason.packed};
-        }
-        skip.occurrence = jobs_occurrence(&view->job, &cause->key);
-        skip.root = cause->root;
-        skip.triggered_ms = cause->at_ms;
-        skip.count = 1;
-        write_skip(ingest, view, &skip);
-        cause->is_settled = true;
+    const struct job *job = jobs_find(ingest->jobs, item->job);
+    if (!job || !job->row || job->incarnation != item->incarnation)
+        return false;
+    for (size_t i = 0;
+         !item->is_per_node && job->ownership.role != OWNER_STATE_OWNER && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && attempts_is_event(&due->key) && due->key.schedule_version == item->schedule_version &&
+            (fleet_is_offline(ingest->fleet, &open->epoch.node) ||
+             evidence_is_delivering(ingest->jobs, &open->epoch.node)))
+            return true;
     }
-    blackout_free(blackout);
+    return backlog_has_schedule(job, item->schedule_version);
 }
 
-static void write_end(struct ingest *ingest, const struct item_view *view, size_t trigger)
+bool retired_may_close(struct ingest *ingest, const struct retired_view *view, int64_t at_ms,
+                       struct reason *ret_doubt)
+{
+    const struct job *job = evidence_job(ingest, view);
+    const enum evidence_state state =
+        evidence_judge(ingest->jobs, job, evidence_query_horizon_ms(ingest->jobs, job), at_ms);
+    if (state == EVIDENCE_ABANDONED)
+        *ret_doubt = evidence_why_unknown(ingest->jobs, job);
+    return state != EVIDENCE_AWAITED && !may_be_waiting(ingest, view->item);
+}
+
+static void write_end(struct ingest *ingest, const struct retired_view *view, size_t trigger)
 {
     const struct job *job = jobs_find(ingest->jobs, view->job.name);
     struct ledger_cursor cursor =
@@ -580,12 +454,10 @@ static int64_t last_reported_ms(const struct retired_item *item, const struct an
     return MIN_OF(last_ms, item->until_ms);
 }
 
-static void settle(struct ingest *ingest, struct item_view *view, struct answer *answer)
+static void settle(struct ingest *ingest, struct retired_view *view, struct answer *answer)
 {
     int64_t end_ms = view->item->until_ms;
-    settle_causes(ingest, view);
-    if (view->item->is_idle)
-        return;
+
     if (view->item->is_end_unknown)
         view->item->until_ms = last_reported_ms(view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++) {
@@ -598,75 +470,100 @@ static void settle(struct ingest *ingest, struct item_view *view, struct answer 
         is_awaited |= is_undecided(view, i);
     view->item->until_ms = end_ms;
     view->item->has_claims = !close_claims(ingest, view, answer);
-    if (view->item->has_claims || is_awaited)
-        return; // the item is checked again after the run has ended or the node is back
-    for (size_t i = 0; i < view->item->trigger_count && !view->item->was_missed; i++)
-        write_end(ingest, view, i);
-    finish(ingest, view);
+    view->item->is_idle = !view->item->has_claims && !is_awaited;
+    view->item->needs_end = true;
 }
 
-static bool needs_peers(const struct ingest *ingest, const struct item_view *view,
+static bool needs_peers(const struct ingest *ingest, const struct retired_view *view,
                         const struct answer *answer)
 {
-    bool needs =
-        view->item->has_claims || has_causes(view->item) || has_open_claims(ingest, view->item, answer);
+    bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
-    return answer->local && (must_ask(ingest, view->item) ||
-                             (needs && (!view->job.spec.is_per_node || view->item->is_end_unknown)));
+    return answer->local && needs && (!view->job.spec.is_per_node || view->item->is_end_unknown);
 }
 
-// Looks for runs in which this node lacks its task. If a node did not reply, asks again later, less and less
-// often.
-static void compare_with_peers(struct ingest *ingest, const struct item_view *view,
-                               const struct answer *answer)
+// --- the rule ---
+
+static enum inquiry_next_step recheck(struct api *api, struct inquiry *inquiry, uint64_t delay_ms)
+{
+    inquiry_wake(api->self, inquiry, delay_ms);
+    return INQUIRY_WAIT;
+}
+
+// Marks the work as done once the inquiries about its causes have ended. An item with causes stays for late
+// ones.
+static enum inquiry_next_step finish(struct api *api, const struct retired_view *view, bool has_causes)
 {
     struct retired_item *item = view->item;
-    const uint64_t now_ms = ingest->self->now_ms;
-    retired_causes_collect_missed(ingest, item, &view->job, &answer->history);
-    item->was_missed = answer->unreachable_count > 0;
-    item->ask_ms = now_ms + RETIRED_IDLE_MS + (now_ms - item->added_ms) / 4;
-    item->is_idle &= item->was_missed; // the end cursor is still to be written
+    item->is_idle = true;
+    if (has_causes && (inquiry_next(api->self, INQUIRY_CAUSE, item->job, NULL) ||
+                       inquiry_next(api->self, INQUIRY_LOST_TASKS, item->job, NULL) ||
+                       inquiry_next(api->self, INQUIRY_ENDED_JOIN, item->job, NULL)))
+        return INQUIRY_WAIT;
+    for (size_t i = 0; item->needs_end && i < item->trigger_count; i++)
+        write_end(api->ingest, view, i);
+    item->needs_end = false;
+    if (!has_causes)
+        retired_remove(&api->ingest->retired, item);
+    return has_causes ? INQUIRY_WAIT : INQUIRY_SETTLED;
 }
 
-// Returns the item whose query has ended, or NULL if it is gone.
-static struct retired_item *end_query(struct ingest *ingest)
+static struct effect_query filter_for(const struct retired_item *item)
 {
-    const struct retired_item *queried = &ingest->retired.queried;
-    ingest->retired.is_querying = false;
-    return retired_find(&ingest->retired, queried->job, queried->incarnation, queried->schedule_version);
+    int64_t since_ms =
+        item->incarnation == RETIRED_UNKNOWN ? item->since_ms : item->until_ms - RETIRED_OPEN_MS;
+    for (size_t i = 0; i < item->trigger_count; i++)
+        since_ms = MIN_OF(since_ms, item->decided_ms[i]);
+    return (struct effect_query){.kind = EFFECT_QUERY_DUE,
+                                 .job = item->job,
+                                 .since_ms = since_ms,
+                                 .until_ms = item->until_ms + CLOCK_HORIZON_MS};
 }
 
-static void on_upstream_history(void *context, struct answer *answer)
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    struct ingest *ingest = context;
-    struct retired_item *item = end_query(ingest);
-    CLEANUP(view_deinit) struct item_view view = {0};
-    if (!item)
-        return;
-    history_sort(&answer->history);
-    if (view_init(&view, ingest, item) == 0 && retired_joins_next(ingest, item, &view.job))
-        retired_joins_add(ingest, item, &view.job, view.zone, &answer->history);
-    item->check_ms = ingest->self->now_ms;
+    CLEANUP(retired_view_deinit) struct retired_view view = {0};
+    const int outcome = retired_view_init(&view, api->ingest, &inquiry->subject);
+    if (!view.item)
+        return INQUIRY_SETTLED;
+    query->filter = filter_for(view.item);
+    if (view.item->incarnation == RETIRED_UNKNOWN)
+        return INQUIRY_ASK;
+    if (outcome == RETIRED_OBSOLETE)
+        retired_remove(&api->ingest->retired, view.item);
+    if (outcome)
+        return outcome == RETIRED_OBSOLETE ? INQUIRY_SETTLED : INQUIRY_WAIT;
+    const uint64_t delay_ms = turn_delay_ms(api->ingest, &view);
+    const bool has_causes = retired_causes_collect(api->ingest, &view, delay_ms);
+    if (view.item->is_idle || (!inquiry->step && is_done(&view)))
+        return finish(api, &view, has_causes);
+    query->reach = inquiry->step ? QUERY_FLEET : QUERY_LOCAL; // the local disk nearly always suffices
+    return delay_ms ? recheck(api, inquiry, MIN_OF(delay_ms, (uint64_t)RETIRED_RECHECK_MS)) : INQUIRY_ASK;
 }
 
-static void on_history(void *context, struct answer *answer)
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
-    struct ingest *ingest = context;
-    struct retired_item *item = end_query(ingest);
-    CLEANUP(view_deinit) struct item_view view = {0};
-    if (item && item->incarnation == RETIRED_UNKNOWN) {
-        close_unknown(ingest, answer);
-        retired_remove(&ingest->retired, item);
-    } else if (item && view_init(&view, ingest, item) == 0) {
-        history_sort(&answer->history);
-        advance_cursors(ingest, &view, answer);
-        if (item->was_missed && !answer->local)
-            compare_with_peers(ingest, &view, answer);
-        retired_causes_match(ingest, item, &answer->history, !answer->local);
-        if (needs_peers(ingest, &view, answer))
-            send_query(ingest, item, QUERY_FLEET);
-        else if (is_responsible(ingest, &view))
-            settle(ingest, &view, answer);
+    CLEANUP(retired_view_deinit) struct retired_view view = {0};
+    const int outcome = retired_view_init(&view, api->ingest, &inquiry->subject);
+    if (view.item && view.item->incarnation == RETIRED_UNKNOWN) {
+        close_unknown(api->ingest, answer);
+        retired_remove(&api->ingest->retired, view.item);
     }
+    if (outcome)
+        return INQUIRY_ASK;
+    advance_cursors(api->ingest, &view, answer);
+    if (needs_peers(api->ingest, &view, answer))
+        return INQUIRY_ASK;
+    if (!turn_delay_ms(api->ingest, &view))
+        settle(api->ingest, &view, answer);
+    return view.item->is_idle ? INQUIRY_ASK : recheck(api, inquiry, RETIRED_RECHECK_MS);
 }
+
+const struct inquiry_rule SCHEDULE_RULE = {ask,
+                                           judge,
+                                           .patience_count = 1,
+                                           .parallel_count = 1,
+                                           .interval_ms = 50,
+                                           .wait_min_ms = RETIRED_RECHECK_MS,
+                                           .wait_max_ms = DAY_MS};

@@ -20,17 +20,20 @@
 // of the other nodes. It asks until all have replied, also after a restart, and only then writes the cursor
 // record.
 //
-// Triggers without due times are covered by retired_causes.h and retired_joins.h.
+// Triggers without due times are covered by retired_causes.c and retired_joins.c.
 //
 // No run of a retired schedule is ever started; the runner would refuse it.
 #ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 #define NODE_CORE_INGEST_RETIRED_SCHEDULES_H
 
-#include "node/core/reconcile/retired_causes.h"
-#include "node/core/reconcile/retired_joins.h"
+#include "node/core/job/jobs.h"
+#include "node/core/state/inquiries.h"
+#include "node/core/state/quarantine.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
+#include "proto/record/definition.h"
 
 struct event_row;
 struct ingest;
@@ -44,16 +47,12 @@ enum {
     // outcome. It gives a live owner time to record them itself.
     RETIRED_FIRST_MS = 10000,
     RETIRED_RECHECK_MS = 15000, // recheck interval while another node is responsible or a run is in progress
-    RETIRED_IDLE_MS = 60000,    // recheck interval while only late causes are awaited
     // Extra delay per position in the node ranking before a node records the missing outcomes itself
     RETIRED_NEXT_MS = 60000,
-    RETIRED_CHECK_COUNT = BOUND(20, 2), // schedules checked per second
     RETIRED_OPEN_MS = 7200000, // how far before the schedule's end to search for claims that have no outcome
     // A live node's claim counts as abandoned if, after this long, its run is neither in progress nor waiting
     // to start
     RETIRED_GRACE_MS = 180000,
-    // How far before the schedule's end a node that was offline searches the other nodes' tasks
-    RETIRED_MISSED_MS = 24 * 3600 * 1000,
     RETIRED_UNKNOWN = 0, // special incarnation that stands for all schedules of the job unknown to this node
 };
 
@@ -66,27 +65,23 @@ struct retired_item { // one schedule version of one incarnation of a job
     bool is_end_unknown;         // until_ms is only an upper bound; the real end is unknown here
     bool is_per_node;            // the schedule was per-node
     bool has_claims;             // some of the schedule's claims still have no outcome
-    bool is_collected;           // `causes` has been filled once
+    bool is_collected;           // the inquiries about its causes have been opened
     bool has_upstream;           // the schedule was per-node and had an `after` trigger
-    bool was_missed; // this node may lack tasks, and has yet to look at those of all the other nodes
-    uint64_t ask_ms; // monotonic time before which the other nodes are not asked for their tasks again
-    bool is_idle;    // all work is done, and the item stays only because causes may arrive late
-    struct retired_causes causes;
-    struct retired_joins joins;
+    bool was_missed;             // this node may have been offline at the edit
+    bool is_idle;                // all due times and claims have an outcome
+    bool needs_end;              // this node is to write the cursor records that mark the work as done
+    struct hash_index asked;     // the causes that have had an inquiry
     size_t trigger_count;
     int64_t decided_ms[LIMIT_TRIGGER_COUNT_MAX];
     // Per trigger: true once a cursor record has shown that all due times up to the schedule's end were
     // handled
     bool is_closed[LIMIT_TRIGGER_COUNT_MAX];
-    uint64_t added_ms, check_ms; // monotonic times: when the item was added, and its next check
+    uint64_t added_ms; // monotonic time
 };
 
 struct retired_schedules {
     struct retired_item *items; // owned; sorted by job, incarnation and schedule version
     size_t count, capacity;
-    size_t next;                 // index of the next item to check
-    struct retired_item queried; // the item being queried; only its key is used
-    bool is_querying;
 };
 
 void retired_deinit(struct retired_schedules *retired);
@@ -97,9 +92,37 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
 // Updates how far a replaced or deleted schedule has been handled, if `row` is a cursor record for it. Other
 // rows are ignored.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);
-void retired_tick(struct ingest *ingest); // called once per second
+// Looks for further causes of the schedules that lasted until wall time `since_ms` or later.
+void retired_wake(struct ingest *ingest, int64_t since_ms);
 
-// --- shared between retired_schedules.c and retired_schedule_list.c ---
+// --- shared within this folder ---
+
+struct retired_view { // a retired schedule, rebuilt from its old definition
+    struct quarantine_scope scope;
+    struct retired_item *item;
+    struct job job; // a stand-in
+    struct definition definition;
+    struct arena arena;
+    const struct zone *zone;
+    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
+};
+
+enum { RETIRED_OBSOLETE = 1, RETIRED_NEEDS_ZONE };
+
+// Rebuilds the schedule of an inquiry's subject. Returns 0 or one of the outcomes above; call
+// retired_view_deinit() in either case.
+int retired_view_init(struct retired_view *view, struct ingest *ingest, const struct ledger_occurrence *of);
+void retired_view_deinit(struct retired_view *view);
+// Returns false while a cause from wall time `at_ms` may wait in a backlog, or an offline node may have run
+// it. Sets `*ret_doubt` if that will never be known.
+bool retired_may_close(struct ingest *ingest, const struct retired_view *view, int64_t at_ms,
+                       struct reason *ret_doubt);
+// Opens the inquiries about the schedule's causes, to begin after `delay_ms` unless that is UINT64_MAX.
+// Returns false if its triggers have no causes.
+bool retired_causes_collect(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms);
+// Opens the inquiry about one cause, of which only the root and the times are given.
+void retired_causes_add(struct ingest *ingest, const struct retired_view *view,
+                        const struct attempts_key *key, struct inquiry_cause cause);
 struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,
                                   uint64_t version);
 void retired_remove(struct retired_schedules *retired, struct retired_item *item);

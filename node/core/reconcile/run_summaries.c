@@ -6,16 +6,13 @@
 // and two summaries of one run trigger the same downstream run. The other replicas keep watching the run
 // until they see its summary, in case they become the first.
 #include "crdt/node_directory.h"
-#include "node/core/api/api.h"
 
-#include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/history_query.h"
-#include "node/core/query/pending_answer.h"
+#include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -26,19 +23,8 @@
 
 #include <string.h>
 
-static answer_callback on_history;
-
 // A run that gets no new record is checked less and less often, for nodes that have gone offline.
 enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
-
-// A check reads every task, so one per arriving task would be quadratic. A pause follows for each of this
-// many.
-enum { REST_TASK_COUNT = 64, REST_MS = 50 };
-
-static struct summaries *summaries_of(const struct api *api)
-{
-    return &api->ingest->sources->summaries;
-}
 
 // Returns the run's job if this node is one of its replicas, otherwise NULL.
 static struct job *find_job(const struct api *api, const struct ledger_occurrence *run)
@@ -46,62 +32,6 @@ static struct job *find_job(const struct api *api, const struct ledger_occurrenc
     struct job *job = jobs_find(api->jobs, run->job);
     bool is_current = job && job->row && job->spec.is_per_node && job->incarnation == run->incarnation;
     return is_current && owner_is_replica(api->jobs, job) ? job : NULL;
-}
-
-// Removes a run whose job find_job() no longer returns.
-static void abandon(struct api *api, const struct summaries_item *item)
-{
-    const struct job *job = jobs_find(api->jobs, item->run.job);
-    if (job && !job->spec.is_per_node)
-        summaries_give_up(api->ingest->sources, item, REASON_SUMMARY_EDITED);
-    summaries_remove(summaries_of(api), &item->run);
-}
-
-static void send_query(struct api *api, struct summaries_item *item)
-{
-    struct summaries *summaries = summaries_of(api);
-    struct effect_query query = {.kind = item->run.due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
-                                 .job = item->run.job,
-                                 .cause = item->run.cause,
-                                 .since_ms = item->run.due_ms,
-                                 .until_ms = item->run.due_ms,
-                                 .limit = 1};
-    summaries->is_querying = true;
-    summaries->queried = item->run;
-    query_start(api->ingest, query, item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL, on_history, api);
-    item->asks_fleet = false;
-    item->check_ms = UINT64_MAX;
-}
-
-uint64_t api_summaries_deadline_ms(const struct api *api)
-{
-    const struct summaries *summaries = summaries_of(api);
-    return summaries->count && !summaries->is_querying && api->self->is_ready
-               ? MAX_OF(summaries->check_ms, summaries->rest_ms)
-               : UINT64_MAX;
-}
-
-void api_summaries_tick(struct api *api)
-{
-    struct summaries *summaries = summaries_of(api);
-    if (api->self->now_ms < api_summaries_deadline_ms(api))
-        return;
-    summaries->check_ms = api->self->now_ms + RECHECK_MS_MIN;
-    if (!fleet_is_settled(api->fleet) || api->self->storage == EVENT_STORAGE_FAILED)
-        return;
-    for (size_t i = 0; i < summaries->count;) {
-        struct summaries_item *item = &summaries->items[i];
-        if (item->check_ms > api->self->now_ms) {
-            summaries->check_ms = MIN_OF(summaries->check_ms, item->check_ms);
-            i++;
-        } else if (find_job(api, &item->run)) {
-            summaries->check_ms = api->self->now_ms;
-            send_query(api, item);
-            return;
-        } else {
-            abandon(api, item);
-        }
-    }
 }
 
 // Returns the highest status among the summaries that the run has already.
@@ -116,13 +46,13 @@ static enum ledger_status written_status(const struct answer *answer, const stru
     return status;
 }
 
-static void write_summary(struct api *api, const struct job *job, const struct summaries_item *item,
+static void write_summary(struct api *api, const struct job *job, const struct inquiry *inquiry,
                           const struct history_item *run, const struct run_outcome *outcome)
 {
-    const struct occurrence_id id = occurrence_id_of(&item->run);
+    const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
     const struct reason reason = run_outcome_explain(outcome, "nodes");
-    struct ledger_result result = {.occurrence = item->run,
-                                   .root = item->run.due_ms ? (struct ledger_root){0} : run->root,
+    struct ledger_result result = {.occurrence = inquiry->subject,
+                                   .root = inquiry->subject.due_ms ? (struct ledger_root){0} : run->root,
                                    .run = run_id_of(&id, &api->self->id, api->self->generation, 1),
                                    .attempt = 1,
                                    .status = outcome->status,
@@ -172,15 +102,16 @@ static const struct history_item *find_run(const struct api *api, struct answer 
 }
 
 // Lists the run that the item's tasks belong to, if it began under an earlier schedule (history_node_runs.h).
-// Returns true in that case, and `item` is then no longer valid.
+// Returns true in that case.
 static bool defer_to_earlier_run(struct api *api, const struct history *history,
-                                 const struct summaries_item *item)
+                                 const struct inquiry *inquiry)
 {
-    const struct attempts_key key = attempts_key_of(&item->run, item->run.due_ms);
+    struct summaries_item *item = inquiry->detail;
+    const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
     for (size_t i = 0; i < history->count; i++) {
         const struct history_item *task = &history->items[i];
         struct attempts_key own = task->key;
-        struct ledger_occurrence run = item->run;
+        struct ledger_occurrence run = inquiry->subject;
         own.target = key.target;
         run.schedule_version = history_run_key(task).schedule_version;
         run.trigger = history_run_key(task).trigger;
@@ -210,8 +141,9 @@ static void note_absent_tasks(const struct api *api, const struct history_item *
 
 // Watches a successful run whose summary is up to another node. Only the job's own nodes can sign it, and
 // they may all be offline. Returns true if the run is given up.
-static bool await_writer(struct api *api, const struct answer *answer, struct summaries_item *item)
+static bool await_writer(struct api *api, const struct answer *answer, struct inquiry *inquiry)
 {
+    struct summaries_item *item = inquiry->detail;
     if (!item->succeeded_ms)
         item->succeeded_ms = api->self->wall_ms;
     const int64_t waited_ms = api->self->wall_ms - item->succeeded_ms;
@@ -219,62 +151,95 @@ static bool await_writer(struct api *api, const struct answer *answer, struct su
     item->is_late = item->asks_fleet && !answer->local;
     if (!item->is_late || waited_ms < SUMMARIES_EXPIRY_MS)
         return false;
-    summaries_give_up(api->ingest->sources, item, REASON_SUMMARY_EXPIRED);
+    summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EXPIRED);
     return true;
 }
 
 // Returns true if the run needs no further check until another of its records arrives.
-static bool settle(struct api *api, struct answer *answer, const struct job *job, struct summaries_item *item)
+static bool settle(struct api *api, struct answer *answer, const struct job *job, struct inquiry *inquiry)
 {
-    const struct history_item *run = find_run(api, answer, &item->run);
+    struct summaries_item *item = inquiry->detail;
+    const struct history_item *run = find_run(api, answer, &inquiry->subject);
     const uint64_t now_ms = api->self->now_ms;
     if (!run)
-        return defer_to_earlier_run(api, &answer->history, item) ||
-               (!answer->unreachable_count && now_ms - item->noted_ms > RECHECK_MS_MAX);
+        return defer_to_earlier_run(api, &answer->history, inquiry) ||
+               (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
-    const enum ledger_status written = written_status(answer, &item->run);
+    const enum ledger_status written = written_status(answer, &inquiry->subject);
     note_absent_tasks(api, run, item);
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.status != LEDGER_OPEN && outcome.status <= written)
         return true;
     if (left_ms >= 0)
-        item->check_ms = MIN_OF(item->check_ms, now_ms + (uint64_t)left_ms + 1);
+        inquiry_wake(api->self, inquiry, (uint64_t)left_ms + 1);
     if (left_ms >= 0 && (outcome.open_count || outcome.offline_count))
         return false;
     if (!is_writer(api, job, outcome.status))
-        return outcome.status == LEDGER_OK && await_writer(api, answer, item);
+        return outcome.status == LEDGER_OK && await_writer(api, answer, inquiry);
     // This node may lack records, for example if it became a replica only recently. Only a success is certain
     // without asking the others.
     if (answer->local && outcome.status != LEDGER_OK) {
         item->asks_fleet = true;
         if (outcome.status != LEDGER_OPEN)
-            item->check_ms = now_ms;
+            inquiry_wake(api->self, inquiry, 0);
         return false;
     }
     if (outcome.status != LEDGER_OPEN)
-        write_summary(api, job, item, run, &outcome);
+        write_summary(api, job, inquiry, run, &outcome);
     return outcome.status != LEDGER_OPEN;
 }
 
-static void on_history(void *context, struct answer *answer)
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    struct api *api = context;
-    struct summaries *summaries = summaries_of(api);
-    struct summaries_item *item = summaries_find(summaries, &summaries->queried);
-    const struct job *job = find_job(api, &summaries->queried);
-    summaries->is_querying = false;
-    if (item) {
-        const bool has_new_record = item->check_ms != UINT64_MAX;
-        const uint64_t idle_ms = api->self->now_ms - item->noted_ms;
-        const uint64_t wait_ms = MIN_OF(RECHECK_MS_MIN + idle_ms / 4, (uint64_t)RECHECK_MS_MAX);
-        item->check_ms = MIN_OF(item->check_ms, api->self->now_ms + wait_ms);
-        item->is_waiting = true;
-        if (!job)
-            abandon(api, item);
-        else if (settle(api, answer, job, item) && !has_new_record)
-            summaries_remove(summaries, &summaries->queried);
-    }
-    summaries->rest_ms = api->self->now_ms + answer->history.count / REST_TASK_COUNT * REST_MS;
+    const struct summaries_item *item = inquiry->detail;
+    const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
+    if (!item->is_done && job && !job->spec.is_per_node)
+        summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
+    query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
+    return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    struct summaries_item *item = inquiry->detail;
+    const struct job *job = find_job(api, &inquiry->subject);
+    item->is_waiting = true;
+    item->asks_fleet = false;
+    return item->is_done || (job && settle(api, answer, job, inquiry)) ? INQUIRY_SETTLED : INQUIRY_WAIT;
+}
+
+const struct inquiry_rule SUMMARY_RULE = {ask, judge, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN,
+                                          .wait_max_ms = RECHECK_MS_MAX};
+
+// --- runs that had no room in memory ---
+
+static enum inquiry_next_step ask_page(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+{
+    struct summaries_search *search = inquiry->detail;
+    if (!summaries_has_room(api->self, inquiry->subject.job))
+        return INQUIRY_WAIT;
+    if (!search->until_ms)
+        *search = (struct summaries_search){.since_ms = search->next_since_ms};
+    inquiry->page_ms = search->until_ms;
+    *query =
+        (struct inquiry_query){inquiry_page(inquiry, inquiry->subject.job, api->self->wall_ms), QUERY_LOCAL};
+    query->filter.since_ms = search->since_ms;
+    return search->since_ms ? INQUIRY_ASK : INQUIRY_SETTLED;
+}
+
+static enum inquiry_next_step judge_page(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    struct summaries_search *search = inquiry->detail;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *task = &answer->history.items[i];
+        if (!node_id_is_zero(&task->key.target) && !attempts_is_provisional(task->reason))
+            summaries_open(api->self, attempts_occurrence(task->job, task->incarnation, &task->key));
+    }
+    search->until_ms = inquiry_turn_page(inquiry, &answer->history) ? inquiry->page_ms : 0;
+    return INQUIRY_ASK;
+}
+
+const struct inquiry_rule SUMMARY_SEARCH_RULE = {
+    ask_page, judge_page, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN, .wait_max_ms = RECHECK_MS_MIN};

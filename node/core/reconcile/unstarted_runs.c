@@ -1,9 +1,8 @@
 // unstarted_runs.c - records the expired events and run requests that no owner is responsible for.
 //
 // That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
-// removed `--spread all` after a run request (job/run_version.h). The job's first replica then asks the fleet
-// for the job's runs, and writes a skip record for each such cause that has none.
-#include "node/core/api/api.h"
+// removed `--spread all` after a run request (job/run_version.h). The job's first replica then has a skip
+// record written for each such cause that has none (unrecorded_causes.c).
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
@@ -11,7 +10,6 @@
 #include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
@@ -19,11 +17,8 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/query/history_query.h"
-#include "node/core/query/pending_answer.h"
-#include "node/core/reconcile/retired_causes.h"
+#include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -35,14 +30,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-static answer_callback on_history;
-
 enum {
     // Time after the expiry in which a last claim arrives, and a node that has just failed is declared dead
     GRACE_MS = 20 * 1000,
     SYNC_MS = 15 * 1000,   // time for events and requests to reach a node after its return
     CLOSE_MS = 300 * 1000, // causes that expired longer ago, for example before a restart, are not examined
-    ROW_COUNT_MAX = BOUND(1000, 4),
 };
 
 struct expired {
@@ -63,7 +55,7 @@ static void expired_list_deinit(struct expired_list *list)
 
 static bool is_in_pass(const struct api *api, int64_t expires_ms)
 {
-    return api->unstarted.since_ms < expires_ms && expires_ms <= api->unstarted.until_ms;
+    return api->survey.since_ms < expires_ms && expires_ms <= api->survey.until_ms;
 }
 
 // Returns true if any event or request has expired within the pass. Most passes end with this test.
@@ -119,7 +111,7 @@ static void collect_events(const struct api *api, const struct job *job, struct 
 static bool was_offline(const struct api *api, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(api->fleet->gossip, id);
-    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->unstarted.since_ms, 0);
+    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->survey.since_ms, 0);
     return !node_id_equal(id, &api->self->id) &&
            (fleet_is_offline(api->fleet, id) ||
             (member && member->confirmed_ms + SYNC_MS + ago_ms > api->self->now_ms));
@@ -154,75 +146,32 @@ static bool collect(const struct api *api, const struct job *job, struct expired
     return count > 0;
 }
 
-// Queries the pass's next job that has such causes, or ends the pass.
-static void query_next(struct api *api)
+static void examine_job(struct api *api, const struct job *job)
 {
-    struct api_unstarted *pass = &api->unstarted;
-    for (size_t at = jobs_count_up_to(api->jobs, pass->job); at < api->jobs->count; at++) {
-        CLEANUP(expired_list_deinit) struct expired_list list = {0};
-        (void)collect(api, api->jobs->items[at], &list);
-        if (!list.count)
-            continue;
-        snprintf(pass->job, sizeof pass->job, "%s", api->jobs->items[at]->name);
-        const struct effect_query filter = {.kind = EFFECT_QUERY_RUNS,
-                                            .job = pass->job,
-                                            .until_ms = api->self->wall_ms,
-                                            .limit = ROW_COUNT_MAX};
-        query_start(api->ingest, filter, QUERY_FLEET, on_history, api);
-        return;
-    }
-    pass->job[0] = '\0';
-}
-
-void api_unstarted_tick(struct api *api)
-{
-    struct api_unstarted *pass = &api->unstarted;
-    if (!api->self->is_ready || pass->job[0] || !fleet_is_settled(api->fleet) || fleet_is_out(api->fleet) ||
-        api->self->storage == EVENT_STORAGE_FAILED)
-        return;
-    pass->since_ms = MAX_OF(pass->until_ms, api->self->wall_ms - CLOSE_MS);
-    pass->until_ms = api->self->wall_ms - GRACE_MS;
-    if (has_expiries(api))
-        query_next(api);
-}
-
-// Returns true if the history has a row for the cause, or a skip record with a count that covers its time.
-static bool has_record(const struct history *history, const struct expired *cause)
-{
-    for (const struct history_item *row = history->items; row < history->items + history->count; row++)
-        if (hash_equal(&row->key.cause, &cause->key.cause) ||
-            (hash_is_zero(&row->key.cause) && row->key.schedule_version == cause->key.schedule_version &&
-             row->key.trigger == cause->key.trigger && row->key.due_ms <= cause->at_ms &&
-             cause->at_ms <= row->last_due_ms))
-            return true;
-    return false;
-}
-
-static void write_unstarted(struct api *api, struct job *job, const struct expired *cause, bool were_offline)
-{
-    const bool is_paused = job->spec.is_paused && job->suspension;
-    const struct ledger_skip skip = {.occurrence = jobs_occurrence(job, &cause->key),
-                                     .root = cause_root(api->ingest->sources, job, &cause->key),
-                                     .cause_record = cause_find_record(api->ingest->sources, &cause->key),
-                                     .triggered_ms = cause->at_ms,
-                                     .count = 1,
-                                     .status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
-                                     .reason = is_paused      ? job->suspension->reason
-                                               : were_offline ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
-                                                              : REASON_CONST(VERSION_UNUSABLE)};
-    skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = true});
-}
-
-static void on_history(void *context, struct answer *answer)
-{
-    struct api *api = context;
     CLEANUP(expired_list_deinit) struct expired_list list = {0};
-    struct job *job = jobs_find(api->jobs, answer->job);
-    const bool were_offline = collect(api, job, &list);
-    const int64_t since_ms =
-        retired_causes_known_since_ms(api->ingest, answer->job, &answer->history, ROW_COUNT_MAX);
-    for (size_t i = 0; i < list.count; i++)
-        if (list.items[i].at_ms >= since_ms && !has_record(&answer->history, &list.items[i]))
-            write_unstarted(api, job, &list.items[i], were_offline);
-    query_next(api);
+    const bool were_offline = collect(api, job, &list), is_paused = job->spec.is_paused && job->suspension;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct expired *expired = &list.items[i];
+        const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
+        const struct inquiry_cause cause = {.root = cause_root(api->ingest->sources, job, &expired->key),
+                                            .at_ms = expired->at_ms,
+                                            .since_ms = expired->at_ms,
+                                            .status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                            .condition = INQUIRY_IF_NOWHERE,
+                                            .origin = INQUIRY_EXPIRED};
+        inquiry_open_cause(api->self, &run, &cause,
+                           is_paused      ? job->suspension->reason
+                           : were_offline ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
+                                          : REASON_CONST(VERSION_UNUSABLE),
+                           0);
+    }
+}
+
+void unstarted_runs_survey(struct api *api)
+{
+    api->survey.since_ms = MAX_OF(api->survey.until_ms, api->self->wall_ms - CLOSE_MS);
+    api->survey.until_ms = api->self->wall_ms - GRACE_MS;
+    if (has_expiries(api))
+        JOBS_FOR_EACH (i, api->jobs)
+            examine_job(api, api->jobs->items[i]);
 }

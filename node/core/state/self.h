@@ -12,6 +12,7 @@
 #include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
+#include "node/core/state/inquiries.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/quarantine.h"
 #include "node/core/state/time_zones.h"
@@ -85,6 +86,7 @@ struct self {
     struct metrics metrics;
     struct outbox outbox;
     struct timer_queue timers;
+    struct inquiries inquiries;
     uint64_t last_query; // counter for query ids
     uint64_t rejected;   // number of records and packets rejected since startup
     struct effort {      // work done for the current event; the simulator checks it against limits

@@ -132,39 +132,48 @@ static bool lacks_outcome(const struct schedule *schedule, const struct job *job
            is_known_since(schedule, job, ended_ms);
 }
 
-static void list_run(struct schedule *schedule, struct job *job, const struct upstream_trigger *of,
-                     const struct completions_view *view, const struct completions_found *found)
+// Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
+// Returns false if it is too late for that.
+static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
+                     const struct completions_item *last)
+{
+    const int64_t ended_ms = last->result.ended_ms;
+    row.expires_ms = ended_ms + window_ms(schedule, job);
+    const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
+               is_late = ended_ms <= window_start_ms(schedule, job);
+    if (low_water_covers(schedule->jobs, job,
+                         ended_ms)) // its run may have been pruned, and must not be repeated
+        return false;
+    if (is_late && !(backlog_is_responsible(job) &&
+                     lacks_outcome(schedule, job, row.key.trigger, ended_ms, has_arrived_late)))
+        return false;
+    const struct reason expired = has_arrived_late
+                                      ? reason_make(REASON_UPSTREAM_ARRIVED_LATE, last->result.job,
+                                                    (uint64_t)(last->arrived_ms - ended_ms) / 1000 * 1000)
+                                      : reason_make(REASON_UPSTREAM_EXPIRED, last->result.job);
+    row.kind = BACKLOG_UPSTREAM;
+    row.stamp = stamp_of_wall_ms(ended_ms);
+    row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
+    row.expired = expired.packed;
+    if (!cause_ran_before_edit(job, &row.key))
+        backlog_add(&schedule->backlogs, job, row);
+    return true;
+}
+
+static enum join_state list_join(void *context, struct job *job, uint16_t trigger, const struct join_key *key,
+                                 size_t last)
 {
     CLEANUP(buffer_deinit) struct buffer proof = {0};
-    const struct completions_item *last = view->items[found->chosen[0]],
-                                  *repeated = retried_task_find(view, found->chosen[0]);
-    for (size_t i = 0; i < found->count; i++) {
-        const struct completions_item *item = view->items[found->chosen[i]];
-        completions_save(item, &proof);
-        last = item->result.ended_ms > last->result.ended_ms ? item : last;
-    }
-    if (repeated)
-        completions_save(repeated, &proof);
-    const int64_t ended_ms = last->result.ended_ms, expires_ms = ended_ms + window_ms(schedule, job);
-    const bool has_arrived_late = last->arrived_ms >= expires_ms,
-               is_late = ended_ms <= window_start_ms(schedule, job);
-    if (is_late &&
-        !(backlog_is_responsible(job) && lacks_outcome(schedule, job, of->index, ended_ms, has_arrived_late)))
-        return;
-    const struct reason expired = has_arrived_late
-                                      ? reason_make(REASON_UPSTREAM_ARRIVED_LATE, last->occurrence.job,
-                                                    (uint64_t)(last->arrived_ms - ended_ms) / 1000 * 1000)
-                                      : reason_make(REASON_UPSTREAM_EXPIRED, last->occurrence.job);
-    backlog_add(
-        &schedule->backlogs, job,
-        (struct backlog_row){.kind = BACKLOG_UPSTREAM,
-                             .key = cause_key(schedule->sources, job, of->index, &found->cause),
-                             .origin = of->trigger->all ? 0 : origin_of(last->occurrence.job),
-                             .stamp = stamp_of_wall_ms(ended_ms),
-                             .expires_ms = expires_ms,
-                             .last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX,
-                             .expired = expired.packed,
-                             .proof = buffer_view(&proof)});
+    struct schedule *schedule = context;
+    for (size_t i = 0; i < key->part_count; i++)
+        buffer_add(&proof, key->parts[i].proof.data, key->parts[i].proof.size);
+    const struct completions_item item = {
+        .result.job = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[last],
+        .result.ended_ms = key->parts[last].last_ms,
+        .arrived_ms = key->arrived_ms};
+    const struct backlog_row row = {.key = cause_key(schedule->sources, job, trigger, &key->cause),
+                                    .proof = buffer_view(&proof)};
+    return list_run(schedule, job, row, &item) || backlog_is_responsible(job) ? JOIN_DONE : JOIN_LATE;
 }
 
 // Returns true if the job of `result` has a fitting result with the same key, or is due again within that
@@ -206,8 +215,12 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     const struct hash cause = of->trigger->all ? upstream_join_cause(of, &shared)
                                                : retried_task_origin(of, view, index)->result.occurrence.hash;
     const struct attempts_key key = cause_key(schedule->sources, job, of->index, &cause);
-    if (attempts_is_known(&job->attempts, &key) ||
-        stored_joins_has_run(schedule->sources, job, of->index, &cause) ||
+    const struct join_key *joined =
+        job->triggers[of->index].join
+            ? stored_joins_find(joins_update(schedule->sources, job, of->index), &cause)
+            : NULL;
+    if (attempts_is_known(&job->attempts, &key) || (joined && !joins_is_open(joined, of->trigger)) ||
+        low_water_covers(schedule->jobs, job, result->ended_ms) ||
         (of->trigger->all && has_other_run(schedule, of, view, result)))
         return;
     const struct reason reason =
@@ -220,33 +233,32 @@ static void skip_untriggered(struct schedule *schedule, struct job *job, const s
     schedule_write_skip(schedule, job, &key, 0, &skip);
 }
 
-// Checks one result of an upstream job against each of `job`'s triggers.
+// Checks one result of an upstream job against each of `job`'s triggers. Joins are listed by key instead.
 static void match_result(struct schedule *schedule, struct job *job, const struct completions_view *view,
                          size_t newest)
 {
-    // The run for this result may have been pruned, and must not be repeated
-    if (low_water_covers(schedule->jobs, job, view->results[newest].ended_ms))
-        return;
+    const struct completions_item *item = view->items[newest], *repeated = retried_task_find(view, newest);
     for (uint16_t i = 0; i < job->trigger_count; i++) {
+        CLEANUP(buffer_deinit) struct buffer proof = {0};
         const struct upstream_trigger candidate = completions_trigger(schedule->sources, job, i);
-        const struct completions_item *item = view->items[newest];
         struct completions_found found;
         if (candidate.trigger->kind != DEFINITION_AFTER)
             continue;
-        if (!completions_find(&candidate, view, newest, &found)) {
+        if (candidate.trigger->all || !completions_find(&candidate, view, newest, &found)) {
             skip_untriggered(schedule, job, &candidate, view, newest);
             continue;
         }
-        const bool is_join = candidate.trigger->all;
-        const int64_t ended_ms = completions_last_end_ms(view, &found);
         const struct attempts_key key = cause_key(schedule->sources, job, i, &found.cause);
-        // A result that ends after its key is complete adds nothing
-        if (item->result.ended_ms > ended_ms || cause_ran_before_edit(job, &key) ||
-            stored_joins_has_run(schedule->sources, job, i, &key.cause))
+        if (attempts_is_handled(&job->attempts, &key) ||
+            (!attempts_is_known(&job->attempts, &key) && retried_task_has_triggered(job, i, item)))
             continue;
-        if (!is_join && !attempts_is_known(&job->attempts, &key) && retried_task_has_triggered(job, i, item))
-            continue;
-        list_run(schedule, job, &candidate, view, &found);
+        completions_save(item, &proof);
+        if (repeated)
+            completions_save(repeated, &proof);
+        list_run(schedule, job,
+                 (struct backlog_row){
+                     .key = key, .origin = origin_of(item->occurrence.job), .proof = buffer_view(&proof)},
+                 item);
     }
 }
 
@@ -255,39 +267,22 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     JOBS_WORK_ON(schedule->jobs, job);
     CLEANUP(completions_view_deinit) struct completions_view view = {0};
     const uint64_t serial = schedule->sources->completions.serial;
-    if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial)
+    if (!schedule->self->is_ready || !job->spec.has_dependencies)
         return;
     const bool is_owner = schedule_can_claim(schedule, job);
     const bool is_replica = !job->spec.is_per_node && job->evidence.replica_ms && !job->spec.is_quarantined;
     uint64_t *seen = is_owner ? &job->events.upstream_serial : &job->events.copied_serial;
-    if (*seen == serial || !(is_owner || is_replica) || !stored_joins_recall(schedule->sources, job))
+    for (uint16_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].join)
+            joins_advance(schedule->sources, job, i, is_owner || is_replica ? list_join : NULL, schedule);
+    if (*seen == serial || !(is_owner || is_replica) ||
+        (job->spec.is_per_node && !retried_task_recall(schedule->sources)))
         return;
-    completions_view_init_since(&view, schedule->sources, job, *seen);
+    completions_view_init_since(&view, schedule->sources, job, job->spec.is_per_node ? 0 : *seen);
     for (size_t i = 0; i < view.count; i++)
         if (view.items[i]->serial > *seen && !view.items[i]->is_recalled)
             match_result(schedule, job, &view, i);
     *seen = job->events.copied_serial = serial;
-}
-
-void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger)
-{
-    const struct trigger_join *join = job->triggers[trigger].join;
-    size_t count = 0;
-    if (!join || !join->has_excess || !schedule_can_claim(schedule, job))
-        return;
-    AUTO_FREE struct stored_joins_key *excess = joins_list_excess(schedule->sources, job, trigger, &count);
-    for (size_t i = 0; i < count; i++) {
-        const char *awaited = jobs_definition(schedule->jobs, job)->triggers[trigger].jobs[excess[i].awaited];
-        const struct reason reason = excess[i].is_forgotten
-                                         ? reason_make(REASON_JOIN_FORGOTTEN, awaited)
-                                         : reason_make(REASON_JOIN_GIVEN_UP, awaited, JOINS_OPEN_MAX);
-        const struct attempts_key key = cause_key(schedule->sources, job, trigger, &excess[i].cause);
-        const struct ledger_skip skip = {.count = 1,
-                                         .status = excess[i].is_expected ? LEDGER_MISSED : LEDGER_SKIPPED,
-                                         .reason = reason.packed,
-                                         .root = excess[i].root};
-        schedule_write_skip(schedule, job, &key, 0, &skip);
-    }
 }
 
 void dependency_trigger_tick(struct schedule *schedule)

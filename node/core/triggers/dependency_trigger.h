@@ -22,7 +22,4 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job);
 // that the core handles.
 void dependency_trigger_tick(struct schedule *schedule);
 
-// Records the runs of a join that have waited beyond the limits of open_joins.h as missed.
-void dependency_trigger_give_up(struct schedule *schedule, struct job *job, uint16_t trigger);
-
 #endif

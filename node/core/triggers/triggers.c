@@ -53,7 +53,6 @@ void triggers_scan(struct schedule *schedule, struct job *job)
         const struct trigger_state *state = &job->triggers[i];
         if (state->drops.range.count || state->drops.limited_ms)
             dropped_tick(schedule, job, i);
-        dependency_trigger_give_up(schedule, job, i);
         if (job->spec.has_alert_trigger && cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)
             alert_trigger_scan(schedule, job, i);
     }

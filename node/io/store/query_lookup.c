@@ -548,6 +548,11 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
             emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'", query->job);
         return outcome ? outcome : answer_cause(set, &query->cause);
     }
+    case EFFECT_QUERY_ROOT:
+        return gather(set,
+                      "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000 AND target = "
+                      "?3 AND status > 0 AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)",
+                      SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
     case EFFECT_QUERY_JOBS:
         return job_records_names(set, query, ret_more);
     case EFFECT_QUERY_IDS:

@@ -407,6 +407,8 @@ static bool has_retired_claims(const struct random_run *world)
 {
     for (size_t i = 0; i < world->sim->node_count; i++) {
         const struct core *core = world->sim->nodes[i]->core;
+        if (core && core->self.inquiries.queues[INQUIRY_CAUSE].count)
+            return true;
         for (size_t k = 0; core && k < core->ingest.retired.count; k++)
             if (!core->ingest.retired.items[k].is_idle)
                 return true;

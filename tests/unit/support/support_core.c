@@ -7,6 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/reconcile/reconciler.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
@@ -14,6 +15,7 @@
 #include "tests/unit/support/support_nodes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { START_MS = 20 * 24 * 3600 * 1000 }; // initial monotonic time: an uptime of 20 days
@@ -79,6 +81,7 @@ static void connect(struct support_core *core)
                                        .permits = &core->permits};
     triggers_init(&core->schedule);
     connect_upper(core);
+    reconciler_init(&core->api);
 }
 
 static void add_to_directory(struct support_core *core, struct support_envelope record)
@@ -161,6 +164,7 @@ void support_core_deinit(struct support_core *core)
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
+    inquiries_deinit(&core->self.inquiries);
     retired_deinit(&core->ingest.retired);
     held_deinit(&core->ingest.held);
     replication_deinit(&core->ledger.replication);
@@ -175,7 +179,7 @@ void support_core_deinit(struct support_core *core)
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);
-    free(core->sources.stored_joins.keys);
+    stored_joins_deinit(&core->sources);
     member_events_deinit(&core->sources.member_events);
     backlogs_deinit(&core->schedule.backlogs);
     custom_events_deinit(&core->sources.custom_events);

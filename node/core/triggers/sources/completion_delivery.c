@@ -4,6 +4,7 @@
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
@@ -88,19 +89,19 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
     free(holders.ids);
 }
 
-void completions_hand_over(struct trigger_sources *sources, const struct job *job,
-                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint)
+uint64_t completions_hand_over(struct trigger_sources *sources, const struct job *job, struct bytes proof)
 {
+    struct event_row row = {0};
     struct holders holders = {0};
     uint64_t sum = 0;
     add_holders_of(sources, job, &holders);
     for (size_t i = 0; i < holders.count; i++)
         sum += bytes_load(holders.ids[i].b, 8);
-    for (size_t i = 0; holders.count && sum != *fingerprint && i < count; i++)
-        replication_record_at(sources->ledger, &items[i]->record, buffer_view(&items[i]->envelope),
-                              holders.ids, holders.count);
-    *fingerprint = sum;
+    (void)completions_read_proof(&(struct reader){.rest = proof}, &row);
+    if (holders.count && proof.size)
+        replication_record_at(sources->ledger, &row.record, row.envelope, holders.ids, holders.count);
     free(holders.ids);
+    return sum;
 }
 
 void completions_offer_again(struct trigger_sources *sources, const struct job *job)

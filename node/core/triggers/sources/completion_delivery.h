@@ -8,7 +8,6 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
-struct completions_item;
 struct job;
 struct trigger_sources;
 
@@ -18,9 +17,8 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
-// Offers results to the owner and replicas of `job`, unless those are still the nodes that *fingerprint
-// stands for. Updates *fingerprint.
-void completions_hand_over(struct trigger_sources *sources, const struct job *job,
-                           const struct completions_item *const *items, size_t count, uint64_t *fingerprint);
+// Offers the result in `proof` (completions_save()), if any, to the owner and replicas of `job`. Returns a
+// fingerprint of those nodes.
+uint64_t completions_hand_over(struct trigger_sources *sources, const struct job *job, struct bytes proof);
 
 #endif

@@ -104,7 +104,7 @@ void completions_view_init_since(struct completions_view *view, const struct tri
                                  const struct job *job, uint64_t serial)
 {
     const struct completions *store = &sources->completions;
-    size_t first = combines_results(sources, job) ? 0 : store->count;
+    size_t first = store->count;
     while (first && store->items[first - 1]->serial > serial)
         first--;
     init_span(view, sources, job, NULL, (struct span){first, store->count});

@@ -6,6 +6,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -22,9 +23,6 @@
 #define KEEP_MS   (25 * 3600 * 1000LL)
 #define RECENT_MS (60 * 1000LL) // older results are not mentioned in the event log
 
-enum {
-    RANGE_COUNT_MAX = BOUND(256, 2)
-};                               // due times of one skip record for which downstream tasks are closed
 enum { PATTERNS_PER_SCORE = 4 }; // estimated pattern matches in the time of one owner-ranking hash
 
 static void item_free(struct completions_item *item)
@@ -245,8 +243,12 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
              (item->result.status != LEDGER_OK || item->occurrence.trigger == OCCURRENCE_RUN_REQUEST));
 }
 
-static void remove_item(struct completions *store, size_t at)
+static void remove_item(struct trigger_sources *sources, size_t at)
 {
+    struct completions *store = &sources->completions;
+    for (size_t i = 0; i < store->downstream_count; i++) // a join must have seen it
+        if (store->downstreams[i].job->triggers[store->downstreams[i].trigger].join)
+            joins_update(sources, store->downstreams[i].job, store->downstreams[i].trigger);
     store->size -= store->items[at]->envelope.size;
     item_free(store->items[at]);
     SORTED_REMOVE(store->items, store->count, at);
@@ -259,29 +261,29 @@ static void evict_consumed(struct trigger_sources *sources)
     for (size_t i = 0; i < 4 && store->count > JOBS_SETTLED_KEEP_COUNT; i++) {
         store->hand %= store->count - JOBS_SETTLED_KEEP_COUNT;
         if (is_consumed(sources, store->items[store->hand]))
-            remove_item(store, store->hand);
+            remove_item(sources, store->hand);
         else
             store->hand++;
     }
 }
 
-// Removes the oldest items while there are too many or they are too old, except those that a join needs.
+// Removes the oldest items while there are too many or they are too old, except those that a claimed run
+// needs.
 static void evict_old(struct trigger_sources *sources)
 {
     struct completions *store = &sources->completions;
     size_t at = 0, pinned_size = 0;
     while (at < store->count &&
            (store->count - at >= COMPLETIONS_COUNT_MAX || store->size - pinned_size > COMPLETIONS_SIZE_MAX ||
-            store->items[at]->result.ended_ms < sources->self->wall_ms - KEEP_MS)) {
+            MAX_OF(store->items[at]->result.ended_ms, store->items[at]->arrived_ms) <
+                sources->self->wall_ms - KEEP_MS)) {
         struct completions_item *item = store->items[at];
-        if (item->serial > sources->joins.serial)
-            joins_update(sources);
-        if (item->is_pinned || has_open_run(sources, item)) {
+        if (has_open_run(sources, item)) {
             pinned_size += item->envelope.size;
             at++;
             continue;
         }
-        remove_item(store, at);
+        remove_item(sources, at);
     }
 }
 
@@ -314,6 +316,7 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
     store->size += item->envelope.size;
+    inquiries_note_cause(sources->self, item->result.ended_ms);
 }
 
 // When an upstream job does not succeed, writes "not triggered" to the event log of the jobs that depend on
@@ -415,7 +418,7 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
         return false;
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
-    const bool has_begun = !is_untriggered(row) || summaries_find(&sources->summaries, &run);
+    const bool has_begun = !is_untriggered(row) || inquiry_find(sources->self, INQUIRY_SUMMARY, &run);
     if (has_begun && row_written_ms(row) > sources->self->wall_ms - KEEP_MS &&
         has_downstream(sources, job, row_written_ms(row)))
         summaries_note(sources, task, row_status(row));
@@ -438,7 +441,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
     if (is_task && !add_task(sources, row))
         return;
     if (row_is_summary(row) && result->status == LEDGER_OK) // any other outcome may still rise
-        summaries_remove(&sources->summaries, &fields.occurrence);
+        summaries_open(sources->self, fields.occurrence)->is_done = true;
     log_not_triggered(sources, &fields);
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
         fields.result.status = LEDGER_OPEN;
@@ -447,16 +450,6 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
          (completions_is_per_node(&fields) && may_leave_task_open(sources, row))) &&
         !is_stored(&sources->completions, row, position))
         add_item(sources, row, &fields);
-}
-
-// Writes to the event log of each downstream job that the range's due times from `first_ms` on close no task.
-static void log_range_limit(struct trigger_sources *sources, const struct ledger_skip *skip, int64_t first_ms)
-{
-    const struct completions *store = &sources->completions;
-    for (size_t i = 0; sources->self->is_ready && i < store->downstream_count; i++)
-        if (follows_tasks(sources, &store->downstreams[i], skip->occurrence.job))
-            event_log_add(sources->self, store->downstreams[i].job, NULL, REASON_LOG_UPSTREAM_RANGE_TOO_LONG,
-                          RANGE_COUNT_MAX, skip->occurrence.job, first_ms, skip->last_due_ms);
 }
 
 // Stores the later due times of a skip record for a range of this node's tasks, as far as a downstream run
@@ -475,17 +468,11 @@ static void add_skipped_range(struct trigger_sources *sources, const struct even
         return;
     const bool would_trigger = completions_is_awaited(sources, job->name, skip->status) ||
                                was_awaited(sources, job->name, skip->status);
-    const bool is_new = !is_stored(&sources->completions, row, 1);
     struct event_row single = *row;
     int64_t due_ms = MAX_OF(first->due_ms, skip->at_ms - COMPLETIONS_WINDOW_MS);
     for (uint32_t i = 1;
          due_next(job->triggers[first->trigger].compiled, due_ms, &due_ms) && due_ms <= skip->last_due_ms;
          i++) {
-        if (i == RANGE_COUNT_MAX) {
-            if (is_new)
-                log_range_limit(sources, skip, due_ms);
-            return;
-        }
         single.is.skip.occurrence.due_ms = due_ms;
         const struct completions_item fields = {
             .occurrence = single.is.skip.occurrence,
@@ -523,6 +510,30 @@ void completions_save(const struct completions_item *item, struct buffer *out)
     buffer_add(out, item->envelope.data, item->envelope.size);
 }
 
+uint32_t completions_read_proof(struct reader *reader, struct event_row *ret_row)
+{
+    reader_copy(reader, &ret_row->record, sizeof ret_row->record);
+    ret_row->index = reader_u32(reader);
+    const uint32_t position = reader_u32(reader);
+    ret_row->envelope = reader_bytes(reader, reader_u32(reader));
+    return position;
+}
+
+static void mark_recalled(struct completions *store, uint64_t after_serial, int64_t before_ms)
+{
+    for (size_t i = store->count; i-- > 0 && store->items[i]->serial > after_serial;)
+        store->items[i]->is_recalled = store->items[i]->result.ended_ms < before_ms;
+}
+
+void completions_recall(struct trigger_sources *sources, const struct event_row *row)
+{
+    const uint64_t serial = sources->completions.serial;
+    if ((row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP) &&
+        !fleet_is_expelled(sources->fleet, &row->signer))
+        completions_add(sources, row);
+    mark_recalled(&sources->completions, serial, sources->self->wall_ms - COMPLETIONS_WINDOW_MS);
+}
+
 void completions_restore(struct trigger_sources *sources, struct bytes proof)
 {
     struct completions *store = &sources->completions;
@@ -531,16 +542,12 @@ void completions_restore(struct trigger_sources *sources, struct bytes proof)
     for (struct reader reader = reader_of(proof); reader.rest.size && !reader.failed;) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct event_row row = {0}, single;
-        reader_copy(&reader, &row.record, sizeof row.record);
-        row.index = reader_u32(&reader);
-        const uint32_t position = reader_u32(&reader);
-        row.envelope = reader_bytes(&reader, reader_u32(&reader));
+        const uint32_t position = completions_read_proof(&reader, &row);
         if (!is_stored(store, &row, position) && row_decode(&arena, &row) &&
             row_single(&row, position, &single))
             add_run(sources, &single, position);
     }
-    for (size_t i = store->count; i-- > 0 && store->items[i]->serial > serial;)
-        store->items[i]->is_recalled = true;
+    mark_recalled(store, serial, INT64_MAX);
 }
 
 // A breadth-first search along the triggers.

@@ -51,9 +51,7 @@ struct completions_item {
     int64_t arrived_ms;     // wall time of arrival, or 0 if the item was loaded from disk
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
-    uint64_t open_for;      // one hashed bit per join that is known not to have run for this result
     bool is_summary;        // the result of a whole run of a per-node job
-    bool is_pinned;         // a join needs the item, so it is not evicted (open_joins.h)
     bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };
 
@@ -82,6 +80,8 @@ struct completions {
     // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
     // `processed`.
     uint64_t serial, processed;
+    uint64_t recalled;            // retried_task_recall() has seen the items up to this one
+    struct ledger_root recalling; // the root whose records it is reading, or zero
 };
 
 struct completions_view {            // the completions relevant to one downstream job, in order of arrival
@@ -138,7 +138,7 @@ void completions_view_init(struct completions_view *view, const struct trigger_s
 // Does the same for the job's earlier version `replaced`, or for its current one if that is NULL.
 void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
                                     const struct job *job, const struct definition *replaced);
-// These two leave out what cannot bear on the items after `serial`, or on the run for `cause`.
+// These two collect only the items after `serial`, or those that can bear on the run for `cause`.
 void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
                                  const struct job *job, uint64_t serial);
 void completions_view_init_cause(struct completions_view *view, const struct trigger_sources *sources,
@@ -156,6 +156,11 @@ int64_t completions_last_end_ms(const struct completions_view *view, const struc
 
 // Appends the item's signed record to the proof of a row of the backlog.
 void completions_save(const struct completions_item *item, struct buffer *out);
+// Reads one such item into the `record`, `index` and `envelope` of a row, and returns its `position`.
+uint32_t completions_read_proof(struct reader *reader, struct event_row *ret_row);
+// Adds a row from the disk. An old one can complete a join's key or stand behind a retry, but triggers
+// nothing itself.
+void completions_recall(struct trigger_sources *sources, const struct event_row *row);
 // Adds the items of such a proof again if they have been evicted. They trigger nothing.
 void completions_restore(struct trigger_sources *sources, struct bytes proof);
 // Returns true if the job depends on itself, through other jobs.

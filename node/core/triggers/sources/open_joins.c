@@ -2,7 +2,15 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
+#include "node/core/backlog/backlog.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
@@ -10,184 +18,169 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    UPDATE_MS = 10 * 1000,
-    BURST_MS = 3600 * 1000, // JOINS_BURST_MAX applies to keys up to this age
-    SAVE_MS = 2000,         // a key is written to disk once it has been open this long
+    REVIEW_MS = 10 * 1000,
+    SAVE_MS = 60 * 1000, // most keys are complete sooner, and a restart loads the recent results in any case
+    QUERY_COUNT_MAX = BOUND(32, 2),
+    STORE_SHARE = 16,        // a join may take this fraction of the database
+    OLD_KEY_MS = 600 * 1000, // time for the results of a key from version 1.0.0 to turn up
 };
 
-static_assert(STORED_JOINS_KEY_MAX >= 2 * JOINS_BURST_MAX, "the owner needs time to give up the excess");
-
-// --- grouping results by key ---
-
-struct entry { // a result of one upstream job of a join
-    struct upstream_key key;
-    size_t upstream; // index in the trigger's list of jobs
-    struct completions_item *item;
+struct pass { // one look at one join
+    struct trigger_sources *sources;
+    struct job *job;
+    struct upstream_trigger of;
+    struct join *join;
 };
 
-struct group { // the first fitting result of each upstream job for one key
-    struct upstream_key key;
-    struct completions_item *first[LIMIT_UPSTREAM_COUNT_MAX];
-    size_t count;
-    uint32_t ended; // bit set of the upstream jobs that have a result with any outcome
-    bool is_open;
-    bool is_certain; // the key is open, and not one whose run this node has forgotten or never seen
-    bool is_excess;
-    bool is_foreign; // the root may be a file change or a boot on another node, which leaves this one no task
-                     // to wait for
-    bool
-        is_inherited; // the key was opened before the job had its present schedule, and is listed as expected
-};
+// --- collecting results by key ---
 
-// Orders the newest key first, and the results of one key by their end.
-static int compare_entries(const void *left, const void *right)
+static bool has_part(const struct join_key *key, size_t upstream)
 {
-    const struct entry *a = left, *b = right;
-    if (a->key.root.time_ms != b->key.root.time_ms)
-        return a->key.root.time_ms > b->key.root.time_ms ? -1 : 1;
-    int order = memcmp(&a->key.root.cause, &b->key.root.cause, HASH_SIZE);
-    if (!order && a->item->result.ended_ms != b->item->result.ended_ms)
-        return a->item->result.ended_ms < b->item->result.ended_ms ? -1 : 1;
-    return order ? order : (a->item->serial > b->item->serial) - (a->item->serial < b->item->serial);
+    return upstream < key->part_count && key->parts[upstream].first_ms;
 }
 
-static size_t list_entries(const struct upstream_trigger *of, const struct completions_view *view,
-                           struct entry *entries)
+// Returns the index of the first upstream job that has no result for the key, or else their number.
+static uint8_t first_missing(const struct join_key *key)
 {
-    struct upstream_key key = {0};
-    size_t count = 0;
-    for (size_t i = 0; i < view->count; i++) {
-        const struct upstream_result *result = &view->results[i];
-        size_t upstream = 0;
-        while (upstream < of->trigger->job_count && strcmp(of->trigger->jobs[upstream], result->job) != 0)
-            upstream++;
-        if (upstream == of->trigger->job_count)
-            continue;
-        if (!count || !upstream_has_key(result, &key))
-            key = upstream_key_of(of, result);
-        // Dropping const is safe, because the view borrows the items from this node's own store
-        entries[count++] =
-            (struct entry){key, upstream, (struct completions_item *)(uintptr_t)view->items[i]};
+    uint8_t index = 0;
+    while (has_part(key, index))
+        index++;
+    return index;
+}
+
+bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger)
+{
+    return key->state <= JOIN_WAITING && first_missing(key) < trigger->job_count;
+}
+
+// Returns true if the key starts a run. One that was complete before the join was defined needs new results
+// of all upstream jobs.
+static bool is_due(const struct join_key *key, const struct upstream_trigger *of)
+{
+    bool is_new = false, is_renewed = true;
+    for (size_t i = 0; i < key->part_count; i++) {
+        is_new |= key->parts[i].first_ms > of->since_ms;
+        is_renewed &= key->parts[i].last_ms > of->since_ms;
     }
-    qsort(entries, count, sizeof *entries, compare_entries);
-    return count;
+    return first_missing(key) == of->trigger->job_count && (is_new || is_renewed);
 }
 
-static int64_t opened_ms(const struct group *group)
+static bool is_unsaved(const struct join_key *key)
 {
-    int64_t first_ms = INT64_MAX;
-    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
-        if (group->first[i])
-            first_ms = MIN_OF(first_ms, group->first[i]->result.ended_ms);
-    return first_ms;
+    for (size_t i = 0; i < key->part_count; i++)
+        if (key->parts[i].is_unsaved)
+            return true;
+    return false;
 }
 
-// Returns the time of the group's root, or when the group was opened if the root has no time.
-static int64_t time_of(const struct group *group)
+// The run gets the results that were the latest when the key became complete.
+static void add_result(const struct pass *pass, const struct completions_item *item, size_t upstream,
+                       bool is_per_node)
 {
-    return group->key.root.time_ms ? group->key.root.time_ms : opened_ms(group);
-}
-
-static int compare_groups(const void *left, const void *right)
-{
-    const struct group *a = left, *b = right;
-    if (time_of(a) != time_of(b))
-        return time_of(a) > time_of(b) ? -1 : 1;
-    return memcmp(&a->key.root.cause, &b->key.root.cause, HASH_SIZE);
-}
-
-// Writes the groups of the view's results, newest first, and returns their number.
-static size_t list_groups(const struct upstream_trigger *of, const struct completions_view *view,
-                          struct group *groups)
-{
-    AUTO_FREE struct entry *entries = base_alloc(view->count + 1, sizeof *entries);
-    size_t entry_count = list_entries(of, view, entries), count = 0;
-    for (const struct entry *entry = entries; entry < entries + entry_count; entry++) {
-        if (!count || !upstream_has_key(&entry->item->result, &groups[count - 1].key))
-            groups[count++].key = entry->key;
-        struct group *group = &groups[count - 1];
-        group->ended |= 1U << entry->upstream;
-        if (group->first[entry->upstream] || !upstream_fits(of->trigger, entry->item->result.status))
-            continue;
-        group->first[entry->upstream] = entry->item;
-        group->count++;
+    const struct self *self = pass->sources->self;
+    const int64_t ended_ms = MAX_OF(item->result.ended_ms, 1);
+    struct join_key fields = {.key = upstream_key_of(&pass->of, &item->result), .opened_ms = ended_ms};
+    fields.cause = upstream_join_cause(&pass->of, &fields.key);
+    struct join_key *key = stored_joins_add(pass->join, &fields, pass->of.trigger->job_count);
+    struct join_part *part = &key->parts[upstream];
+    const bool was_due = is_due(key, &pass->of);
+    key->is_scheduled |=
+        item->occurrence.trigger != OCCURRENCE_RUN_REQUEST && key->opened_ms > pass->of.since_ms;
+    if (was_due ? ended_ms < part->first_ms && ended_ms > pass->of.since_ms : ended_ms > part->last_ms) {
+        key->changed_ms = is_unsaved(key) ? key->changed_ms : self->now_ms;
+        buffer_clear(&part->proof);
+        completions_save(item, &part->proof);
+        part->last_ms = ended_ms;
+        key->arrived_ms = item->is_recalled ? 0 : item->arrived_ms;
+        part->is_unsaved = true;
+        // Every node holds the results of a per-node join, so only their signer passes them on
+        part->is_shared = node_id_is_zero(&item->occurrence.target) &&
+                          (!is_per_node || node_id_equal(&item->signer, &self->id));
     }
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++)
-        if (groups[i].count)
-            groups[kept++] = groups[i];
-    qsort(groups, kept, sizeof *groups, compare_groups);
-    return kept;
+    part->first_ms = part->first_ms ? MIN_OF(part->first_ms, ended_ms) : ended_ms;
+}
+
+uint64_t joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+{
+    const struct hash settings = upstream_join_settings(jobs_definition(sources->jobs, job), trigger);
+    return bytes_load(job_hash_of(job->name, job->incarnation).b, 8) ^ bytes_load(settings.b, 8) ^ trigger;
+}
+
+struct join *joins_update(struct trigger_sources *sources, const struct job *job, uint16_t trigger)
+{
+    CLEANUP(completions_view_deinit) struct completions_view view = {0};
+    uint64_t *id = &job->triggers[trigger].join->id;
+    *id = *id ? *id : joins_id(sources, job, trigger);
+    struct join *join = stored_joins_get(sources, *id);
+    // A key that has run stays complete after an edit, whereas one that was skipped may still run
+    for (size_t i = 0; join->schedule_version != job->spec.schedule_version && i < join->count; i++)
+        join->keys[i].state = join->keys[i].state == JOIN_WAITING ? JOIN_WAITING : JOIN_UNCHECKED;
+    join->schedule_version = job->spec.schedule_version;
+    if (join->serial == sources->completions.serial)
+        return join;
+    completions_view_init_since(&view, sources, job, join->serial);
+    const struct pass pass = {
+        .sources = sources, .of = completions_trigger(sources, job, trigger), .join = join};
+    for (size_t i = 0; i < view.count; i++)
+        for (size_t k = 0; k < pass.of.trigger->job_count; k++)
+            if (upstream_fits(pass.of.trigger, view.results[i].status) &&
+                strcmp(pass.of.trigger->jobs[k], view.results[i].job) == 0)
+                add_result(&pass, view.items[i], k, job->spec.is_per_node);
+    join->serial = sources->completions.serial;
+    return join;
 }
 
 // --- what a join waits for ---
 
-static bool is_manual(const struct group *group)
-{
-    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX; i++)
-        if (group->first[i] && group->first[i]->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
-            return false;
-    return true;
-}
-
-// For each upstream job that follows this node's own file changes or boots, writes the job that they trigger.
-static void find_local_origins(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
-                               const struct job *ret_origins[LIMIT_UPSTREAM_COUNT_MAX])
-{
-    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
-    for (size_t i = 0; job->spec.is_per_node && !of.window && i < of.trigger->job_count; i++) {
-        const struct definition_trigger single = {
-            .kind = DEFINITION_AFTER, .jobs = &of.trigger->jobs[i], .job_count = 1};
-        ret_origins[i] = local_cause_find_origin(sources->jobs, job, &single, &sources->self->id);
-    }
-}
-
 // Returns true if the chain may have begun with a file change or a boot, and nothing shows that it did so on
 // this node: neither the task that began it, nor a result of an upstream job that follows that task.
-static bool is_foreign(const struct trigger_sources *sources, const struct job *const *origins,
-                       const struct group *group)
+static bool is_foreign(const struct pass *pass, const struct join_key *key)
 {
-    static_assert(LIMIT_UPSTREAM_COUNT_MAX <= 32, "one bit per upstream job");
+    const struct node_id *self = &pass->sources->self->id;
     bool may_be_local = false;
-    for (size_t i = 0; !group->key.root.time_ms && i < LIMIT_UPSTREAM_COUNT_MAX; i++) {
-        if (origins[i] && (group->ended >> i & 1 ||
-                           local_cause_has_task(origins[i], &group->key.root.cause, &sources->self->id)))
+    for (size_t i = 0;
+         pass->job->spec.is_per_node && !key->key.root.time_ms && i < pass->of.trigger->job_count; i++) {
+        const struct definition_trigger single = {
+            .kind = DEFINITION_AFTER, .jobs = &pass->of.trigger->jobs[i], .job_count = 1};
+        const struct job *origin = local_cause_find_origin(pass->sources->jobs, pass->job, &single, self);
+        if (origin && (has_part(key, i) || local_cause_has_task(origin, &key->key.root.cause, self)))
             return false;
-        may_be_local |= origins[i] != NULL;
+        may_be_local |= origin != NULL;
     }
     return may_be_local;
 }
 
-// Returns true if `upstream` has a due time in the group's window, later than the join's definition.
+// Returns true if `upstream` has a due time in the key's window, later than the join's definition.
 static bool is_due_in_window(const struct job *upstream, const struct upstream_trigger *of,
-                             const struct group *group)
+                             const struct join_key *key)
 {
     const int64_t after_ms =
-        MAX_OF(group->key.root.time_ms - 1, MAX_OF(of->since_ms, stamp_wall_ms(upstream->spec.since)));
-    for (size_t i = 0; group->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
+        MAX_OF(key->key.root.time_ms - 1, MAX_OF(of->since_ms, stamp_wall_ms(upstream->spec.since)));
+    for (size_t i = 0; key->key.end_ms > after_ms && i < upstream->trigger_count; i++) {
         int64_t due_ms = 0;
         if (upstream->triggers[i].compiled && due_next(upstream->triggers[i].compiled, after_ms, &due_ms) &&
-            due_ms < group->key.end_ms)
+            due_ms < key->key.end_ms)
             return true;
     }
     return false;
 }
 
-// Finds an upstream job from which the group can expect a result. Returns false if there is none.
+// Finds an upstream job from which the key can expect a result. Returns false if there is none.
 static bool find_awaited(const struct trigger_sources *sources, const struct upstream_trigger *of,
-                         const struct group *group, uint8_t *ret_index)
+                         const struct join_key *key, uint8_t *ret_index)
 {
-    const bool is_scheduled = !is_manual(group) && (opened_ms(group) > of->since_ms || group->is_inherited);
-    for (size_t i = 0; !group->is_foreign && i < of->trigger->job_count; i++) {
-        const struct job *upstream = group->first[i] ? NULL : jobs_find(sources->jobs, of->trigger->jobs[i]);
-        if (upstream && ((is_scheduled && time_of(group) > stamp_wall_ms(upstream->spec.since)) ||
-                         is_due_in_window(upstream, of, group))) {
+    for (size_t i = 0; i < of->trigger->job_count; i++) {
+        const struct job *upstream = has_part(key, i) ? NULL : jobs_find(sources->jobs, of->trigger->jobs[i]);
+        if (upstream &&
+            ((key->is_scheduled && stored_joins_time_ms(key) > stamp_wall_ms(upstream->spec.since)) ||
+             is_due_in_window(upstream, of, key))) {
             *ret_index = (uint8_t)i;
             return true;
         }
@@ -205,25 +198,6 @@ bool joins_is_own_key(const struct trigger_sources *sources, const struct upstre
            opened_ms > stamp_wall_ms(upstream->spec.since);
 }
 
-// Returns the index of the first upstream job that has no result for the group, which must be open.
-static uint8_t first_missing(const struct group *group)
-{
-    uint8_t index = 0;
-    while (group->first[index])
-        index++;
-    return index;
-}
-
-static void note_wait(const struct trigger_sources *sources, const struct job *job,
-                      const struct upstream_trigger *of, const struct group *group)
-{
-    struct trigger_join *join = job->triggers[of->index].join;
-    if (!find_awaited(sources, of, group, &join->awaited))
-        return;
-    join->since_ms = opened_ms(group);
-    join->due_ms = of->window ? group->key.end_ms : join->since_ms;
-}
-
 bool joins_find_wait(const struct trigger_sources *sources, const struct job *job, struct joins_wait *ret)
 {
     const struct definition *definition =
@@ -231,7 +205,9 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
     struct joins_wait wait = {0};
     for (size_t i = 0; definition && i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
-        const struct trigger_join *join = job->triggers[i].join;
+        const struct join *join = job->triggers[i].join ? sources->joins : NULL;
+        while (join && join->id != job->triggers[i].join->id)
+            join = join->next;
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
             const struct job *upstream = jobs_find(sources->jobs, trigger->jobs[k]);
             if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?"))
@@ -243,7 +219,7 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
         if (!join || !join->since_ms || (wait.since_ms && wait.due_ms <= join->due_ms))
             continue;
         wait = (struct joins_wait){
-            .since_ms = join->since_ms, .due_ms = join->due_ms, .has_window = join->window != NULL};
+            .since_ms = join->since_ms, .due_ms = join->due_ms, .has_window = window_is_set(trigger)};
         snprintf(wait.upstream, sizeof wait.upstream, "%s", trigger->jobs[join->awaited]);
     }
     if (wait.since_ms)
@@ -251,224 +227,258 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
     return wait.since_ms != 0;
 }
 
-// --- pinning, offering and saving ---
+// Finds the oldest expected key since the last complete one.
+static void update_wait(const struct pass *pass)
+{
+    struct join *join = pass->join;
+    size_t at = join->count;
+    while (at && joins_is_open(&join->keys[at - 1], pass->of.trigger))
+        at--;
+    for (join->since_ms = 0; !join->since_ms && at < join->count; at++) {
+        const struct join_key *key = &join->keys[at];
+        if (key->state != JOIN_WAITING || (!key->is_own && is_foreign(pass, key)) ||
+            !find_awaited(pass->sources, &pass->of, key, &join->awaited))
+            continue;
+        join->since_ms = key->opened_ms;
+        join->due_ms = pass->of.window ? key->key.end_ms : key->opened_ms;
+    }
+}
+
+// --- saving, offering and giving up ---
 
 static bool is_replica(const struct job *job)
 {
-    return job->evidence.replica_ms || job->ownership.role == OWNER_STATE_OWNER;
+    return job->ownership.role == OWNER_STATE_OWNER || (job->evidence.replica_ms && !job->spec.is_per_node);
 }
 
-// Returns true if this node passes the result on. Every node holds the results of a per-node join, so only
-// their signer does. A node's own task concerns no other node.
-static bool is_offered(const struct trigger_sources *sources, const struct job *job,
-                       const struct completions_item *item)
+static void set_state(const struct trigger_sources *sources, struct join_key *key, enum join_state state)
 {
-    return item && node_id_is_zero(&item->occurrence.target) &&
-           (!job->spec.is_per_node || node_id_equal(&item->signer, &sources->self->id));
+    assert(state >= key->state);
+    key->state = state;
+    key->changed_ms = sources->self->now_ms;
 }
 
-// Offers the results of the open and the newest keys to the join's owner and replicas, if those have changed.
-// A node that has just started waits, so that peers which start with it read these results from their own
-// disks first.
-static void offer(struct trigger_sources *sources, const struct job *job, struct trigger_join *join,
-                  const struct group *groups, size_t count)
+static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
 {
-    AUTO_FREE const struct completions_item **items =
-        base_alloc(count * LIMIT_UPSTREAM_COUNT_MAX + 1, sizeof *items);
-    size_t item_count = 0;
-    if (!join->is_recalled || sources->self->now_ms - sources->self->booted_ms < UPDATE_MS)
-        return;
-    for (size_t i = 0, open_count = 0; i < count; open_count += groups[i++].is_open) {
-        // Other nodes have the results of some upstream jobs only, so that every key looks open to them
-        const bool is_needed = i < JOINS_NEWEST_COUNT || groups[i].is_certain ||
-                               (groups[i].is_open && is_replica(job) && open_count < JOINS_OPEN_MAX);
-        for (size_t k = 0; is_needed && k < LIMIT_UPSTREAM_COUNT_MAX; k++)
-            if (is_offered(sources, job, groups[i].first[k]))
-                items[item_count++] = groups[i].first[k];
+    struct self *self = pass->sources->self;
+    const struct attempts_key run = cause_key(pass->sources, pass->job, pass->of.index, &key->cause);
+    const struct ledger_occurrence subject = jobs_occurrence(pass->job, &run);
+    uint8_t awaited = first_missing(key);
+    const struct inquiry_cause cause = {
+        .root = key->key.root,
+        .at_ms = self->wall_ms,
+        .since_ms = self->wall_ms,
+        .status = find_awaited(pass->sources, &pass->of, key, &awaited) ? LEDGER_MISSED : LEDGER_SKIPPED,
+        .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
+        .origin = INQUIRY_GIVEN_UP};
+    const char *upstream = pass->of.trigger->jobs[awaited];
+    const struct reason reason = later_count
+                                     ? reason_make(REASON_JOIN_GIVEN_UP, upstream, (uint32_t)later_count)
+                                     : reason_make(REASON_JOIN_FORGOTTEN, upstream);
+    if (backlog_is_responsible(pass->job))
+        inquiry_open_cause(self, &subject, &cause, reason.packed, 0);
+    set_state(pass->sources, key, JOIN_DONE);
+}
+
+// Gives up the keys that are older, or more, than the history. Other nodes than the owner keep twice as much.
+static void enforce_limits(const struct pass *pass)
+{
+    const struct self *self = pass->sources->self;
+    const struct definition *definition = jobs_definition(pass->sources->jobs, pass->job);
+    const uint64_t factor = backlog_is_responsible(pass->job) ? 1 : 2,
+                   size_max_bytes = factor * self->store_space.size_max_bytes / STORE_SHARE;
+    const uint64_t count_max = factor * MAX_OF(definition->keep_runs, (uint32_t)DEFINITION_KEEP_RUNS_DEFAULT),
+                   keep_ms = MAX_OF(definition->keep_ms, (uint64_t)DEFINITION_KEEP_MS_DEFAULT);
+    uint64_t size_bytes = 0;
+    for (size_t i = pass->join->count, count = 0; i-- > 0;) {
+        struct join_key *key = &pass->join->keys[i];
+        if (!key->is_own || !joins_is_open(key, pass->of.trigger))
+            continue;
+        for (size_t k = 0; k < key->part_count; k++)
+            size_bytes += key->parts[k].saved_bytes;
+        if (count >= count_max ||
+            (count >= factor * JOINS_OPEN_MIN && size_max_bytes && size_bytes > size_max_bytes))
+            give_up(pass, key, count);
+        else if (MAX_OF(key->opened_ms, key->key.end_ms) <
+                 clock_aging_ms(self) - (int64_t)(key->part_count ? factor * keep_ms : OLD_KEY_MS))
+            give_up(pass, key, 0);
+        else
+            count++;
     }
-    if (item_count)
-        completions_hand_over(sources, job, items, item_count, &join->offered);
 }
 
-// Returns the wall time since which this node has every run of the join in memory, or INT64_MAX.
-static int64_t known_since_ms(const struct self *self, const struct job *job, const struct trigger_join *join)
+// Notes whether the key has run or is this node's to keep, and saves it. Returns true if it must stay.
+static bool review_key(const struct pass *pass, struct join_key *key, bool is_crowded)
 {
-    const int64_t replica_for_ms =
-        (int64_t)(self->now_ms - MAX_OF(job->evidence.replica_ms, self->booted_ms));
-    int64_t since_ms = INT64_MAX;
-    if (!is_replica(job) || !join->is_recalled)
-        return INT64_MAX;
-    if (job->attempts.count < JOBS_SETTLED_KEEP_COUNT)
-        since_ms = join->read_count < COUNT_OF(join->fired) ? 0 : join->read_ms;
-    for (size_t i = 0; i < job->attempts.count; i++)
-        if (job->attempts.items[i].settled_ms)
-            since_ms = MIN_OF(since_ms, job->attempts.items[i].settled_ms);
-    const bool is_syncing = self->directory.nodes.count > 1 && replica_for_ms < STORED_JOINS_SYNC_MS;
-    return MAX_OF(since_ms, is_syncing ? self->wall_ms - replica_for_ms : 0);
+    struct trigger_sources *sources = pass->sources;
+    const struct attempts_key run = cause_key(sources, pass->job, pass->of.index, &key->cause);
+    if (key->state != JOIN_DONE &&
+        (attempts_is_handled(&pass->job->attempts, &run) || cause_ran_before_edit(pass->job, &run)))
+        set_state(sources, key, JOIN_DONE);
+    const bool is_open = joins_is_open(key, pass->of.trigger),
+               is_recent = sources->self->now_ms < key->changed_ms + SAVE_MS;
+    const bool is_pending = key->state <= JOIN_WAITING && is_due(key, &pass->of);
+    bool is_saved = false;
+    if (!key->is_own && is_open && key->state == JOIN_WAITING && is_replica(pass->job))
+        key->is_own = !low_water_covers(sources->jobs, pass->job, key->opened_ms) && !is_foreign(pass, key) &&
+                      joins_is_own_key(sources, &pass->of, &key->key, key->opened_ms, first_missing(key));
+    for (size_t i = 0; i < key->part_count; i++) {
+        is_saved |= key->parts[i].saved_bytes != 0;
+        if (!key->parts[i].is_unsaved && !key->query && !is_pending && !key->needs_offer)
+            buffer_deinit(&key->parts[i].proof);
+    }
+    if ((is_saved || (key->is_own && is_open)) && (!is_recent || is_crowded) &&
+        sources->self->storage == EVENT_STORAGE_OK)
+        stored_joins_save(sources, pass->join, key);
+    if (key->state == JOIN_DONE)
+        return is_saved && is_recent; // until its claim or its row in the backlog is on disk
+    return key->state == JOIN_UNCHECKED || (is_open && key->is_own) || (is_pending && is_replica(pass->job));
 }
 
-// Returns true if the key needs no further run, because the join has a record for it.
-static bool has_run(const struct trigger_sources *sources, const struct job *job,
-                    const struct upstream_trigger *of, const struct hash *cause)
+// A node that has just started offers nothing, so that peers which start with it read their own disks first.
+static void review(const struct pass *pass)
 {
-    const struct attempts_key key = cause_key(sources, job, of->index, cause);
-    return stored_joins_has_run(sources, job, of->index, cause) || cause_ran_before_edit(job, &key);
+    const struct self *self = pass->sources->self;
+    struct join *join = pass->join;
+    const uint64_t holders = self->now_ms - self->booted_ms < REVIEW_MS
+                                 ? 0
+                                 : completions_hand_over(pass->sources, pass->job, (struct bytes){0});
+    size_t spare_count = 0, closed_count = 0;
+    for (size_t i = join->count, newer_count = 0; i-- > 0; newer_count++) {
+        struct join_key *key = &join->keys[i];
+        const bool must_stay = review_key(pass, key, newer_count >= JOINS_OPEN_MIN);
+        key->needs_offer |= holders != join->offered &&
+                            (newer_count < JOINS_NEWEST_COUNT || (key->is_own && key->state != JOIN_DONE));
+        if (!must_stay &&
+            (key->state == JOIN_DONE ? ++closed_count > JOINS_NEWEST_COUNT : ++spare_count > JOINS_OPEN_MIN))
+            stored_joins_remove(pass->sources, join, i);
+    }
+    join->offered = holders;
+    join->review_ms = self->now_ms + REVIEW_MS;
+    enforce_limits(pass);
+    update_wait(pass);
 }
 
-// Describes an open group for the list of keys, or for the record that gives it up.
-static struct stored_joins_key describe(const struct trigger_sources *sources,
-                                        const struct upstream_trigger *of, const struct group *group)
+// --- reading and listing ---
+
+// Reads the results from before the join was defined, or from before a restart if they were too recent to be
+// saved. Any number of failures may have followed an upstream job's last success.
+static void recall(const struct pass *pass)
 {
-    struct stored_joins_key key = {.cause = upstream_join_cause(of, &group->key),
-                                   .root = group->key.root,
-                                   .awaited = first_missing(group)};
-    key.is_expected = find_awaited(sources, of, group, &key.awaited);
-    return key;
+    struct self *self = pass->sources->self;
+    for (size_t i = 0; i < 2 * pass->of.trigger->job_count; i++) {
+        pass->join->recall_query = query_id_new(self, QUERY_JOIN);
+        outbox_query(&self->outbox,
+                     &(struct effect_query){.query = pass->join->recall_query,
+                                            .kind = i % 2 ? EFFECT_QUERY_LATEST : EFFECT_QUERY_RUNS,
+                                            .job = pass->of.trigger->jobs[i / 2],
+                                            .target = jobs_target(pass->sources->jobs, pass->job),
+                                            .until_ms = self->wall_ms,
+                                            .limit = i % 2 ? 1 : JOINS_OPEN_MIN});
+    }
 }
 
-// Decides for each group whether it is open, and remembers in its results if that is certain.
-static void classify(const struct trigger_sources *sources, const struct job *job,
-                     const struct upstream_trigger *of, struct group *groups, size_t count)
+// Offers and lists the key if that is due. Returns false if it has to be read first.
+static bool advance_key(const struct pass *pass, struct join_key *key, joins_lister *list, void *context)
 {
-    const int64_t known_ms = known_since_ms(sources->self, job, job->triggers[of->index].join);
-    const uint64_t bit = UINT64_C(1) << (job_hash_of(job->name, job->incarnation).b[0] + of->index) % 64;
-    const uint64_t id = stored_joins_id(sources, job, of->index);
-    const struct job *origins[LIMIT_UPSTREAM_COUNT_MAX] = {0};
-    size_t open_count = 0;
-    find_local_origins(sources, job, of->index, origins);
-    for (struct group *group = groups; group < groups + count; group++) {
-        struct stored_joins_key key = {.join = id};
-        bool was_certain = false;
-        for (size_t k = 0; k < of->trigger->job_count; k++)
-            was_certain |= group->first[k] && group->first[k]->open_for & bit;
-        if (group->count < of->trigger->job_count) {
-            key.cause = upstream_join_cause(of, &group->key);
-            group->is_open = !has_run(sources, job, of, &key.cause);
+    const bool is_listed = list &&
+                           key->state <= (backlog_is_responsible(pass->job) ? JOIN_LATE : JOIN_WAITING) &&
+                           is_due(key, &pass->of);
+    size_t last = 0;
+    if (key->state == JOIN_UNCHECKED)
+        return false;
+    for (size_t i = 0; (is_listed || key->needs_offer) && i < key->part_count; i++) {
+        if (has_part(key, i) && !key->parts[i].proof.size)
+            return false;
+        last = key->parts[i].last_ms > key->parts[last].last_ms ? i : last;
+    }
+    for (size_t i = 0; key->needs_offer && i < key->part_count; i++)
+        if (key->parts[i].is_shared)
+            completions_hand_over(pass->sources, pass->job, buffer_view(&key->parts[i].proof));
+    key->needs_offer = false;
+    if (is_listed)
+        set_state(pass->sources, key, list(context, pass->job, pass->of.index, key, last));
+    return true;
+}
+
+void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t trigger, joins_lister *list,
+                   void *context)
+{
+    struct join *join = joins_update(sources, job, trigger);
+    const uint64_t now_ms = sources->self->now_ms;
+    if (join->has_work)
+        join->review_ms = MIN_OF(join->review_ms, now_ms + 500);
+    if (!join->has_work && now_ms < join->review_ms && join->could_list == (list != NULL))
+        return;
+    const struct pass pass = {sources, job, completions_trigger(sources, job, trigger), join};
+    if (!join->recall_query)
+        recall(&pass);
+    if (!join->is_recalled)
+        return;
+    if (now_ms >= join->review_ms)
+        review(&pass);
+    join->has_work = false;
+    join->could_list = list != NULL;
+    for (size_t i = 0; i < join->count; i++)
+        if (!join->keys[i].query && !advance_key(&pass, &join->keys[i], list, context) &&
+            join->query_count < QUERY_COUNT_MAX)
+            stored_joins_read(sources, join, &join->keys[i]);
+}
+
+static struct join_key *find_reader(const struct join *join, uint64_t query)
+{
+    return join->query_count ? FIND_BY(join->keys, join->count, query, &query) : NULL;
+}
+
+// Returns true if the row shows that the join has handled the row's cause. A per-node join does so on each
+// node separately.
+static bool is_run_of(const struct trigger_sources *sources, const struct event_row *row)
+{
+    const struct ledger_occurrence *run = row_occurrence(row);
+    const struct job *job = jobs_find(sources->jobs, run->job);
+    if (!job || !job->row || run->incarnation != job->incarnation ||
+        (job->spec.is_per_node && !node_id_equal(&run->target, &sources->self->id)) ||
+        run->trigger >= job->trigger_count)
+        return false;
+    return row->kind == EVENT_ROW_RESULT ||
+           (row->kind == EVENT_ROW_SKIP && run->schedule_version == job->spec.schedule_version &&
+            !attempts_is_provisional(row->is.skip.reason));
+}
+
+void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row)
+{
+    for (const struct join *join = sources->joins; join; join = join->next) {
+        struct join_key *key = find_reader(join, query);
+        if (key && row->kind == EVENT_ROW_META)
+            stored_joins_load(sources, row->is.meta.value);
+        else if (key && is_run_of(sources, row) &&
+                 joins_id(sources, jobs_find(sources->jobs, row_job(row)), row_occurrence(row)->trigger) ==
+                     join->id)
+            set_state(sources, key, JOIN_DONE);
+        if (key)
+            return;
+    }
+    completions_recall(sources, row);
+}
+
+void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool failed)
+{
+    for (struct join *join = sources->joins; join; join = join->next) {
+        struct join_key *key = find_reader(join, query);
+        join->is_recalled |= query == join->recall_query;
+        if (!key)
+            continue;
+        join->query_count--;
+        key->query = 0;
+        key->state = failed ? key->state : MAX_OF(key->state, JOIN_WAITING);
+        // A full disk may hold the write back. A result that damage has destroyed is awaited again.
+        for (size_t i = 0; i < key->part_count; i++) {
+            failed |=
+                has_part(key, i) && !key->parts[i].proof.size && sources->self->storage != EVENT_STORAGE_OK;
+            if (!failed && !key->parts[i].proof.size)
+                key->parts[i].first_ms = key->parts[i].last_ms = 0;
         }
-        // The list outlasts both an edit and the records which show that the root is this node's
-        const struct stored_joins_key *listed =
-            group->is_open ? stored_joins_find(&sources->stored_joins, &key) : NULL;
-        group->is_foreign = group->is_open && !listed && is_foreign(sources, origins, group);
-        group->is_inherited = listed && listed->is_expected;
-        group->is_certain =
-            group->is_open && !group->is_foreign && (was_certain || opened_ms(group) >= known_ms) &&
-            (listed || joins_is_own_key(sources, of, &group->key, opened_ms(group), first_missing(group)));
-        open_count += group->is_open;
-        const bool is_recent = opened_ms(group) > sources->self->wall_ms - BURST_MS;
-        group->is_excess = open_count > (is_recent ? JOINS_BURST_MAX : JOINS_OPEN_MAX);
-        const uint64_t kept = group->is_certain && is_replica(job) ? bit : 0;
-        for (size_t k = 0; k < of->trigger->job_count; k++)
-            if (group->first[k])
-                group->first[k]->open_for = (group->first[k]->open_for & ~bit) | kept;
+        join->has_work |= !failed;
     }
-}
-
-// Saves the keys that are certainly open, and removes the saved keys that are complete. A
-// saved key beyond the limits that is no longer certain is left to stored_joins_check(), which asks the disk.
-static void save_open(struct trigger_sources *sources, const struct job *job,
-                      const struct upstream_trigger *of, const struct group *groups, size_t count)
-{
-    struct stored_joins *stored = &sources->stored_joins;
-    const uint64_t id = stored_joins_id(sources, job, of->index);
-    for (const struct group *group = groups; group < groups + count; group++) {
-        if (!group->is_certain && !stored->count)
-            continue;
-        struct stored_joins_key key =
-            group->is_certain ? describe(sources, of, group)
-                              : (struct stored_joins_key){.cause = upstream_join_cause(of, &group->key)};
-        key.join = id;
-        key.schedule_version = job->spec.schedule_version;
-        key.is_recent = opened_ms(group) > sources->self->wall_ms - SAVE_MS;
-        if (!group->is_open)
-            stored_joins_remove(stored, &key);
-        else if (group->is_certain)
-            stored_joins_save(stored, &key);
-        else if (!group->is_excess)
-            stored_joins_keep(stored, &key);
-        if (group->is_certain && key.is_recent) // come back to write the key
-            sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->self->now_ms + SAVE_MS);
-    }
-}
-
-static void update_join(struct trigger_sources *sources, const struct job *job, uint16_t trigger)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    struct trigger_join *join = job->triggers[trigger].join;
-    completions_view_init(&view, sources, job);
-    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
-    AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
-    const size_t count = list_groups(&of, &view, groups);
-    size_t open_count = 0;
-    classify(sources, job, &of, groups, count);
-    join->since_ms = 0;
-    join->has_excess = false;
-    for (size_t i = 0; i < count; i++) {
-        const struct group *group = &groups[i];
-        if (group->is_open && open_count == i && join->is_recalled)
-            note_wait(sources, job, &of, group);
-        open_count += group->is_open;
-        join->has_excess |= group->is_certain && group->is_excess;
-        // The owner gives up the excess within seconds. The bound protects a node whose owner does not.
-        const size_t open_max = group->is_certain ? STORED_JOINS_KEY_MAX : JOINS_OPEN_MAX;
-        if (i >= JOINS_NEWEST_COUNT && (!group->is_open || open_count > open_max))
-            continue;
-        for (size_t k = 0; k < of.trigger->job_count; k++)
-            if (group->first[k])
-                group->first[k]->is_pinned = true;
-    }
-    offer(sources, job, join, groups, count);
-    // The keys of a per-node join concern only the node that runs the task
-    if (job->spec.is_per_node ? job->ownership.role != OWNER_STATE_OWNER : !is_replica(job))
-        return;
-    if (join->is_recalled)
-        save_open(sources, job, &of, groups, count);
-    stored_joins_check(sources, job, trigger);
-}
-
-struct stored_joins_key *joins_list_excess(struct trigger_sources *sources, const struct job *job,
-                                           uint16_t trigger, size_t *ret_count)
-{
-    CLEANUP(completions_view_deinit) struct completions_view view = {0};
-    completions_view_init(&view, sources, job);
-    const struct upstream_trigger of = completions_trigger(sources, job, trigger);
-    AUTO_FREE struct group *groups = base_alloc(view.count + 1, sizeof *groups);
-    const size_t count = list_groups(&of, &view, groups);
-    struct stored_joins_key *list = base_alloc(count + sources->stored_joins.count + 1, sizeof *list);
-    size_t found = 0;
-    classify(sources, job, &of, groups, count);
-    for (size_t i = count; i-- > 0;)
-        if (groups[i].is_certain && groups[i].is_excess)
-            list[found++] = describe(sources, &of, &groups[i]);
-    found += stored_joins_list_forgotten(sources, job, trigger, list + found);
-    job->triggers[trigger].join->has_excess = false;
-    *ret_count = found;
-    return list;
-}
-
-void joins_update(struct trigger_sources *sources)
-{
-    struct completions *store = &sources->completions;
-    completions_refresh(sources);
-    sources->joins.serial = store->serial;
-    sources->joins.update_ms = sources->self->now_ms + UPDATE_MS;
-    for (size_t i = 0; i < store->count; i++)
-        store->items[i]->is_pinned = false;
-    for (size_t i = 0; i < store->downstream_count; i++) {
-        const struct completions_downstream *downstream = &store->downstreams[i];
-        if (downstream->job->triggers[downstream->trigger].join)
-            update_join(sources, downstream->job, downstream->trigger);
-    }
-    stored_joins_write(sources);
-    if (sources->stored_joins.is_unwritten)
-        sources->joins.update_ms = MIN_OF(sources->joins.update_ms, sources->stored_joins.write_ms);
-}
-
-void joins_tick(struct trigger_sources *sources)
-{
-    const struct completions *store = &sources->completions;
-    completions_refresh(sources);
-    for (size_t i = 0; i < store->downstream_count; i++)
-        (void)stored_joins_recall(sources, store->downstreams[i].job);
-    if (sources->joins.serial != store->serial || sources->self->now_ms >= sources->joins.update_ms)
-        joins_update(sources);
+    sources->completions.processed = UINT64_MAX;
 }

@@ -1,46 +1,31 @@
-// open_joins.h - keeps the upstream results that a join still needs, and says what the join waits for.
+// open_joins.h - collects the upstream results of a join by key, and says what the join waits for.
 //
-// A join (upstream_fan_in.h) has no state of its own: it is open for a key while some of its upstream jobs
-// have a result with that key and others have none. It may stay open for weeks, so on every node that has
-// them, the first result of each upstream job for each key is
+// A join (upstream_fan_in.h) is open for a key while some of its upstream jobs have a result with that key
+// and others have none. The join's owner and replicas keep each open key (stored_joins.h), and offer its
+// results to the nodes that take their place. Each node that runs a per-node join is the owner of its own
+// keys. Other nodes see the results of some upstream jobs only, and keep the newest keys in case they become
+// replicas.
 //
-// - pinned, so that the results of busy jobs do not evict it from job_completions.h;
-// - read from disk again after a restart (stored_joins.h);
-// - offered to the nodes that become the join's owner or replicas.
-//
-// The results of the newest complete keys are kept too. They show that the key was completed long ago, so
-// that a further result with that key does not start the job again.
-//
-// Beyond JOINS_OPEN_MAX open keys, the owner gives up the oldest and records each as missed. A key can also
-// look open because its other results and its run have left memory. Only keys that a replica has seen open
-// while it knew all of the join's runs are therefore recorded. Each node that runs a per-node join is the
-// owner of its own keys.
+// Keys wait for as long, and in such numbers, as the job's history is kept. The owner then gives up the
+// oldest.
 //
 // A key is expected if a schedule or an event should complete it. Only such a key makes the job overdue. Any
 // other, such as a chain that a manual run has opened, is recorded as skipped instead of missed.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_OPEN_JOINS_H
 
+#include "node/core/triggers/sources/stored_joins.h"
 #include "proto/base/base.h"
 #include "proto/base/name_validation.h"
 
+struct event_row;
 struct job;
-struct stored_joins_key;
-struct trigger_sources;
-struct upstream_key;
-struct upstream_trigger;
 
 enum {
-    // Open keys per trigger that wait without a time limit; the newest are preferred
-    JOINS_OPEN_MAX = BOUND(64, 2),
-    JOINS_BURST_MAX = BOUND(1024, 4), // open keys per trigger, including those that wait for an hour only
-    JOINS_NEWEST_COUNT = BOUND(4, 2), // the newest keys, open or not, whose results are pinned and offered
-    JOINS_ADOPT_MS = 3600 * 1000,     // a new join takes over the open chains up to this age
-};
-
-struct joins {
-    uint64_t serial;    // completions up to this sequence number have been pinned where needed
-    uint64_t update_ms; // monotonic time at which to look at all joins again, even without new results
+    JOINS_OPEN_MIN = BOUND(64, 2), // keys that wait however little history is kept
+    JOINS_NEWEST_COUNT =
+        BOUND(4, 2), // keys that stay when they are complete, so that a further result adds nothing
+    JOINS_ADOPT_MS = 3600 * 1000, // a new join takes over the open chains up to this age
 };
 
 struct joins_wait {
@@ -65,13 +50,23 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
 bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
                       const struct upstream_key *key, int64_t opened_ms, size_t missing);
 
-// Returns the keys to give up: the open keys beyond the limits, which stay pinned until the job has a record
-// for each, and those that a restart has lost. The caller must free the list.
-struct stored_joins_key *joins_list_excess(struct trigger_sources *sources, const struct job *job,
-                                           uint16_t trigger, size_t *ret_count);
+bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger);
+// Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
+uint64_t joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
+// Returns the trigger's join, after adding the completions that it has not seen.
+struct join *joins_update(struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 
-// Pins the results that joins need, releases all others, and updates what each join waits for.
-void joins_update(struct trigger_sources *sources);
-void joins_tick(struct trigger_sources *sources); // call once per second
+// Lists the run for a complete key, whose proofs are in memory. `last` is the index of the part that
+// completed it. Returns the key's next state.
+typedef enum join_state joins_lister(void *context, struct job *job, uint16_t trigger,
+                                     const struct join_key *key, size_t last);
+// Passes the complete keys to `list`, unless that is NULL, and saves, offers or gives up the others. Call
+// when completions are pending, and once per second.
+void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t trigger, joins_lister *list,
+                   void *context);
+
+// Handle the answers to this module's disk queries.
+void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row);
+void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool failed);
 
 #endif

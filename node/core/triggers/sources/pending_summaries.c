@@ -11,7 +11,6 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,65 +20,42 @@ enum {
     REPORT_MS = 24 * 3600 * 1000, // how long a run that was given up is reported
 };
 
-void summaries_deinit(struct summaries *summaries)
-{
-    free(summaries->items);
-    *summaries = (struct summaries){0};
-}
-
 static bool is_same_run(const struct ledger_occurrence *a, const struct ledger_occurrence *b)
 {
     return a->due_ms == b->due_ms && attempts_series_overlap(a, a->due_ms, b, b->due_ms);
 }
 
-struct summaries_item *summaries_find(const struct summaries *summaries, const struct ledger_occurrence *run)
-{
-    for (size_t i = summaries->count; i-- > 0;) {
-        struct summaries_item *item = &summaries->items[i];
-        if (is_same_run(&item->run, run))
-            return item;
-    }
-    return NULL;
-}
-
-static bool has_summary(const struct completions *store, const struct summaries_item *item)
+static bool has_summary(const struct completions *store, const struct inquiry *inquiry)
 {
     for (size_t i = 0; i < store->count; i++)
-        if (is_same_run(&store->items[i]->occurrence, &item->run))
+        if (is_same_run(&store->items[i]->occurrence, &inquiry->subject))
             return true;
     return false;
 }
 
 // Returns true if a downstream job may miss a run without this one's summary. A run that has not been checked
 // yet is often part of a burst of old records, so it is judged by the records that have arrived.
-static bool is_needed(struct trigger_sources *sources, const struct job *job,
-                      const struct summaries_item *item)
+static bool is_needed(struct trigger_sources *sources, const struct job *job, const struct inquiry *inquiry)
 {
-    return !has_summary(&sources->completions, item) &&
+    const struct summaries_item *item = inquiry->detail;
+    return !has_summary(&sources->completions, inquiry) &&
            (item->is_waiting ||
             completions_is_awaited(sources, job->name, item->has_failure ? LEDGER_FAILED : LEDGER_OK));
 }
 
-static struct reason explain(enum reason_code why)
+void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why)
 {
-    return why == REASON_SUMMARY_DROPPED ? reason_make(why, (uint32_t)SUMMARIES_COUNT_MAX) : reason_make(why);
-}
-
-void summaries_give_up(struct trigger_sources *sources, const struct summaries_item *item,
-                       enum reason_code why)
-{
-    struct job *job = jobs_find(sources->jobs, item->run.job);
+    const struct summaries_item *item = inquiry->detail;
+    struct job *job = jobs_find(sources->jobs, inquiry->subject.job);
     // A run that is waiting was checked by a replica. Any other may concern a node that writes no summaries.
-    if (!job || !job->row || job->incarnation != item->run.incarnation ||
+    if (!job || !job->row || job->incarnation != inquiry->subject.incarnation ||
         !(item->is_waiting || owner_is_replica(sources->jobs, job)))
         return;
-    const struct attempts_key key = attempts_key_of(&item->run, item->run.due_ms);
-    const struct reason reason = explain(why);
-    const bool is_lost = is_needed(sources, job, item);
-    if (is_lost || why == REASON_SUMMARY_DROPPED)
-        event_log_write(sources->self, job, &key, reason.packed);
-    if (!is_lost)
+    const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
+    const struct reason reason = reason_make(why);
+    if (!is_needed(sources, job, inquiry))
         return;
+    event_log_write(sources->self, job, &key, reason.packed);
     outbox_notice(&sources->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
                   reason_text(reason.packed).text);
     outcomes_add_unsummarized(sources->jobs, job, why);
@@ -90,13 +66,15 @@ int64_t summaries_find_problem(const struct trigger_sources *sources, const stru
 {
     const int64_t at_ms = job->outcomes.unsummarized_ms;
     if (at_ms > sources->self->wall_ms - REPORT_MS && at_ms > stamp_wall_ms(job->row->active->stamp)) {
-        *ret = explain(job->outcomes.unsummarized_why);
+        *ret = reason_make(job->outcomes.unsummarized_why);
         return at_ms;
     }
-    for (size_t i = 0; job->spec.is_per_node && i < sources->summaries.count; i++) {
-        const struct summaries_item *item = &sources->summaries.items[i];
-        if (item->is_late && item->run.incarnation == job->incarnation &&
-            strcmp(item->run.job, job->name) == 0 && !has_summary(&sources->completions, item)) {
+    for (const struct inquiry *inquiry = NULL;
+         job->spec.is_per_node &&
+         (inquiry = inquiry_next(sources->self, INQUIRY_SUMMARY, job->name, inquiry));) {
+        const struct summaries_item *item = inquiry->detail;
+        if (item->is_late && inquiry->subject.incarnation == job->incarnation && !item->is_done &&
+            !has_summary(&sources->completions, inquiry)) {
             *ret = reason_make(REASON_SUMMARY_AWAITS_NODE);
             return item->succeeded_ms;
         }
@@ -104,31 +82,35 @@ int64_t summaries_find_problem(const struct trigger_sources *sources, const stru
     return 0;
 }
 
+struct summaries_item *summaries_open(struct self *self, struct ledger_occurrence run)
+{
+    run.target = (struct node_id){{0}};
+    return inquiry_open(self, INQUIRY_SUMMARY, &run, GATHER_MS, sizeof(struct summaries_item))->detail;
+}
+
+bool summaries_has_room(const struct self *self, const char *job)
+{
+    const struct inquiry *inquiry = NULL;
+    for (size_t count = 0; count < SUMMARIES_JOB_COUNT; count++)
+        if (self->inquiries.queues[INQUIRY_SUMMARY].count < SUMMARIES_COUNT_MAX ||
+            !(inquiry = inquiry_next(self, INQUIRY_SUMMARY, job, inquiry)))
+            return true;
+    return false;
+}
+
 void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
                     enum ledger_status status)
 {
-    struct summaries *summaries = &sources->summaries;
-    const struct self *self = sources->self;
+    struct self *self = sources->self;
     struct ledger_occurrence run = *task;
     run.target = (struct node_id){{0}};
-    struct summaries_item *item = summaries_find(summaries, &run);
-    if (!item && summaries->count == SUMMARIES_COUNT_MAX) {
-        summaries_give_up(sources, &summaries->items[0], REASON_SUMMARY_DROPPED);
-        SORTED_REMOVE(summaries->items, summaries->count, 0);
+    if (summaries_has_room(self, task->job) || inquiry_find(self, INQUIRY_SUMMARY, &run)) {
+        summaries_open(self, run)->has_failure |= status != LEDGER_OK;
+        return;
     }
-    if (!item) {
-        item = APPEND(summaries->items, summaries->count, summaries->capacity);
-        *item = (struct summaries_item){.run = run, .check_ms = UINT64_MAX};
-    }
-    item->has_failure |= status != LEDGER_OK;
-    item->noted_ms = self->now_ms;
-    item->check_ms = MIN_OF(item->check_ms, self->now_ms + GATHER_MS);
-    summaries->check_ms = MIN_OF(summaries->check_ms, item->check_ms);
-}
-
-void summaries_remove(struct summaries *summaries, const struct ledger_occurrence *run)
-{
-    const struct summaries_item *item = summaries_find(summaries, run);
-    if (item)
-        SORTED_REMOVE(summaries->items, summaries->count, (size_t)(item - summaries->items));
+    const struct ledger_occurrence subject = inquiry_about(task->job);
+    struct summaries_search *search =
+        inquiry_open(self, INQUIRY_SUMMARY_SEARCH, &subject, GATHER_MS, sizeof *search)->detail;
+    const int64_t since_ms = task->due_ms ? task->due_ms : self->wall_ms - SUMMARIES_EXPIRY_MS;
+    search->next_since_ms = search->next_since_ms ? MIN_OF(search->next_since_ms, since_ms) : since_ms;
 }

@@ -1,9 +1,15 @@
 #include "node/core/triggers/sources/retried_task.h"
 
+#include "node/core/effect.h"
+#include "node/core/event.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/record/change_records.h"
 
 #include <string.h>
@@ -67,4 +73,38 @@ bool retried_task_has_triggered(const struct job *job, uint16_t trigger, const s
             return true;
     }
     return false;
+}
+
+bool retried_task_recall(struct trigger_sources *sources)
+{
+    struct completions *store = &sources->completions;
+    size_t at = store->count;
+    while (at && store->items[at - 1]->serial > store->recalled)
+        at--;
+    for (; at < store->count && ledger_root_is_zero(&store->recalling); at++) {
+        const struct completions_item *item = store->items[at];
+        store->recalled = item->serial;
+        if (!is_retry(item) || item->is_recalled)
+            continue;
+        store->recalling = item->result.root;
+        outbox_query(&sources->self->outbox,
+                     &(struct effect_query){.query = query_id_new(sources->self, QUERY_RETRY),
+                                            .kind = EFFECT_QUERY_ROOT,
+                                            .job = item->occurrence.job,
+                                            .target = item->occurrence.target,
+                                            .since_ms = item->result.root.time_ms});
+    }
+    return ledger_root_is_zero(&store->recalling);
+}
+
+void retried_task_row(struct trigger_sources *sources, const struct event_row *row)
+{
+    struct completions *store = &sources->completions;
+    if (!row) {
+        store->recalling = (struct ledger_root){0};
+        store->processed = UINT64_MAX;
+    } else if (upstream_has_key(&(struct upstream_result){.root = row_root(row)},
+                                &(struct upstream_key){.root = store->recalling})) {
+        completions_recall(sources, row);
+    }
 }

@@ -4,7 +4,7 @@
 // run of its own, on the failed nodes only. The downstream task that it triggers takes the cause of the
 // repeated task, and so completes the downstream run that the other nodes have already taken part in. A node
 // that runs only the downstream job does the same with the summaries of the two runs. If the repeated record
-// is no longer stored, the retry starts a downstream run of its own (targeted_chain.h).
+// has left the history, the retry starts a downstream run of its own (targeted_chain.h).
 #ifndef NODE_CORE_TRIGGERS_SOURCES_RETRIED_TASK_H
 #define NODE_CORE_TRIGGERS_SOURCES_RETRIED_TASK_H
 
@@ -20,5 +20,10 @@ const struct completions_item *retried_task_origin(const struct upstream_trigger
 // Returns true if `item` is a retry's task or summary that has already started `job`, under any cause. The
 // cause cannot be computed again once the repeated task is no longer stored.
 bool retried_task_has_triggered(const struct job *job, uint16_t trigger, const struct completions_item *item);
+
+// Returns true if the tasks that the known retries repeat are in memory. Otherwise reads them from disk.
+bool retried_task_recall(struct trigger_sources *sources);
+void retried_task_row(struct trigger_sources *sources,
+                      const struct event_row *row); // takes NULL after the last
 
 #endif

@@ -1,84 +1,86 @@
-// stored_joins.h - carries open joins (open_joins.h) across a restart.
+// stored_joins.h - the table of the keys that joins wait for (open_joins.h), in memory and on disk.
 //
-// A restart loads only the last two hours of history. Before a join fires, this module therefore reads the
-// latest runs of the join and of its upstream jobs from disk.
-//
-// An open key may be older than those runs. The owner and the replicas therefore also save a list of the open
-// keys. The owner gives up a listed key if it has neither a result for it in memory nor a run on disk.
-//
-// The list also carries keys across an edit of the job's triggers. If the new schedule has the same join,
-// they stay open. Otherwise each gets a skip record (reconcile/retired_causes.h).
+// A key has one part for each upstream job, with that job's signed result. The result leaves memory once it
+// is saved, and is read again when the key is complete. So it depends neither on the cache of recent results
+// nor on the upstream job's history.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 #define NODE_CORE_TRIGGERS_SOURCES_STORED_JOINS_H
 
-#include "proto/base/bytes.h"
-#include "proto/base/ids.h"
-#include "proto/record/ledger_records.h"
+#include "node/core/state/timer_queue.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 
-struct event_row;
-struct job;
 struct trigger_sources;
 
-enum {
-    // Saved keys per join. The owner gives up keys long before, so only a join that cannot run gets this
-    // many.
-    STORED_JOINS_KEY_MAX = BOUND(2048, 8),
-    STORED_JOINS_SYNC_MS = 600 * 1000, // time for a new or restarted replica to receive a join's earlier runs
+#define STORED_JOINS_META_PREFIX "join/" // then the join, the time, the cause and the upstream job's index
+#define STORED_JOINS_OLD_META    "open-joins" // the keys that version 1.0.0 saved, without their results
+
+struct join_part {
+    int64_t first_ms,
+        last_ms; // wall times at which the first result and the one in `proof` ended; 0 if there is none
+    struct buffer proof;  // owned; written by completions_save()
+    uint32_t saved_bytes; // 0 if nothing is on disk
+    bool is_unsaved;
+    bool is_shared; // this node passes the result on to new replicas
 };
 
-#define STORED_JOINS_META "open-joins"
-
-struct stored_joins_key { // an open key of a join
-    uint64_t join;        // see stored_joins_id()
-    struct hash cause;    // of the run that the key would start
-    struct ledger_root root;
-    uint64_t schedule_version; // under which the key was last found open
-    uint64_t needed_ms;        // monotonic time at which `is_needed` was last set
-    uint8_t awaited;           // index of an upstream job that has no result for the key
-    bool is_expected;          // a schedule or an event should have completed it (open_joins.h)
-    bool is_recent;            // most keys complete within moments, so it is not written to disk yet
-    bool is_forgotten;         // its results are no longer in memory
-    bool is_needed;            // found to be open since the last stored_joins_write()
+enum join_state {
+    JOIN_UNCHECKED, // the disk has yet to say whether the key has run
+    JOIN_WAITING,   // for results, or to be listed in the backlog
+    JOIN_LATE,      // complete, but so long ago that only the owner can decide on it
+    JOIN_DONE,      // listed, run or given up
 };
 
-struct stored_joins {
-    struct stored_joins_key *keys; // owned, sorted by join, then cause
+struct join_key {
+    struct hash cause; // of the run that the key starts
+    struct upstream_key key;
+    struct join_part *parts; // owned, by upstream job
+    size_t part_count;
+    int64_t opened_ms;   // wall time at which the first result ended
+    int64_t arrived_ms;  // that of its latest completion
+    uint64_t changed_ms; // monotonic time of the first unsaved change, or of the last change of state
+    uint64_t query;      // the disk query in progress, or 0
+    enum join_state state;
+    bool is_own;       // this node answers for the key: it is saved, and gets a record if it is given up
+    bool is_scheduled; // a schedule or an event has opened it, after the join was defined
+    bool needs_offer;
+};
+
+struct join {
+    uint64_t id; // see joins_id()
+    struct join *next;
+    struct join_key *keys; // owned, oldest first
     size_t count, capacity;
-    bool is_unwritten;  // `keys` differs from the list on disk
-    uint64_t write_ms;  // monotonic time before which the list is not written again
-    size_t query_count; // disk queries in progress
+    struct timeout expiry; // ends a join that no job has any more
+    bool is_used;          // since `expiry` was started
+    // The rest belongs to open_joins.c
+    uint64_t schedule_version;
+    uint64_t serial;       // of the last completion that has been noted
+    uint64_t offered;      // fingerprint of the nodes that were last offered the results
+    uint64_t review_ms;    // monotonic time of the next review
+    uint64_t recall_query; // the last of the queries for the results from before this struct, or 0
+    size_t query_count;    // of keys
+    bool is_recalled, has_work, could_list;
+    int64_t since_ms, due_ms; // as in struct joins_wait; since_ms is 0 if the join is not waiting
+    uint8_t awaited;          // index of the upstream job that it waits for
 };
 
-// Returns true if the job's joins may fire, because the older results that they need have been read from
-// disk. Starts reading them if necessary.
-bool stored_joins_recall(struct trigger_sources *sources, struct job *job);
-// Returns true if the trigger has a run or a final skip record with this cause, either in memory or among
-// those that stored_joins_recall() has read. For a per-node job, only this node's task counts.
-bool stored_joins_has_run(const struct trigger_sources *sources, const struct job *job, uint16_t trigger,
-                          const struct hash *cause);
-// Handle the answers to this module's disk queries.
-void stored_joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row);
-void stored_joins_rows_done(struct trigger_sources *sources, uint64_t query);
-
-// The list of open keys. An update calls save, keep or remove for each key of a join that is in memory, then
-// stored_joins_check() for that join, and after all joins stored_joins_write().
-
-// Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
-uint64_t stored_joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
-const struct stored_joins_key *stored_joins_find(const struct stored_joins *stored,
-                                                 const struct stored_joins_key *key);
-void stored_joins_load(struct stored_joins *stored, struct bytes value); // the value of STORED_JOINS_META
-void stored_joins_save(struct stored_joins *stored, const struct stored_joins_key *key);
-void stored_joins_keep(struct stored_joins *stored, const struct stored_joins_key *key);   // if it is listed
-void stored_joins_remove(struct stored_joins *stored, const struct stored_joins_key *key); // if it is listed
-// For each saved open window or chain of the join that is not in memory, queries the disk to learn whether
-// the join has already run for it. Only the job's owner does this.
-void stored_joins_check(struct trigger_sources *sources, const struct job *job, uint16_t trigger);
-// Removes the keys that no join needs, and writes the list if it has changed, at most every 5 s.
-void stored_joins_write(struct trigger_sources *sources);
-// Copies the keys for which stored_joins_check() has found no run, and returns their number. `ret_keys` must
-// have space for all listed keys.
-size_t stored_joins_list_forgotten(const struct trigger_sources *sources, const struct job *job,
-                                   uint16_t trigger, struct stored_joins_key *ret_keys);
+void stored_joins_deinit(struct trigger_sources *sources);
+// Returns the join, which is added if it is new. It stays for at least a day after the last call.
+struct join *stored_joins_get(struct trigger_sources *sources, uint64_t id);
+struct join_key *stored_joins_find(const struct join *join, const struct hash *cause);
+// Returns the key with the cause of `fields`, adding it if necessary, with at least `part_count` parts. Other
+// keys may move.
+struct join_key *stored_joins_add(struct join *join, const struct join_key *fields, size_t part_count);
+// Returns the wall time of the key's root, or when it was opened if the root has no time.
+int64_t stored_joins_time_ms(const struct join_key *key);
+void stored_joins_save(struct trigger_sources *sources, const struct join *join, struct join_key *key);
+void stored_joins_remove(struct trigger_sources *sources, struct join *join, size_t at); // also from the disk
+void stored_joins_clear(struct trigger_sources *sources, struct join *join);             // removes all keys
+// Starts a query for the key's saved results, and for the records of its run.
+void stored_joins_read(struct trigger_sources *sources, struct join *join, struct join_key *key);
+// Takes a saved part, at startup or from that query.
+void stored_joins_load(struct trigger_sources *sources, struct bytes value);
+void stored_joins_load_old(struct trigger_sources *sources,
+                           struct bytes value); // takes STORED_JOINS_OLD_META
 
 #endif

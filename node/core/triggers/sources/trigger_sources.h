@@ -40,9 +40,7 @@ struct trigger_sources {
     struct webhooks webhooks;
     struct member_events member_events;
     struct completions completions;
-    struct joins joins;
-    struct stored_joins stored_joins;
-    struct summaries summaries;
+    struct join *joins; // owned list
     struct health health;
 };
 

@@ -228,17 +228,31 @@ static void keys_beyond_the_limit_are_recorded_as_missed(void **state)
         define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2), .spread = spread});
         define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}, .spread = spread});
         define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .spread = spread});
-        sim_run(sim, MINUTES(2 * JOINS_OPEN_MAX));
+        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024; // no room beyond JOINS_OPEN_MIN
+        sim_run(sim, MINUTES(2 * JOINS_OPEN_MIN));
         assert_int_equal(missed_count(sim->nodes[0]), 0);
         if (restarts)
             restart(sim->nodes[0]);
+        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024;
         sim_run(sim, MINUTES(20));
-        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MAX);
+        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MIN);
         scenario_end(sim);
     }
 }
 
-static void key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
+static void stay_off_for_a_month(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, HOURS(31 * 24));
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, SECONDS(5));
+    for (size_t i = 0; i < sim->node_count; i++) // it would take this clock days to catch up
+        sim->nodes[i]->core->self.clock.aging_ms = sim_wall_ms(sim);
+}
+
+static void key_older_than_the_history_is_recorded_as_missed(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(10, 1, "2026-09-22 10:00:30");
@@ -250,12 +264,15 @@ static void key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
     const size_t open_count = scenario_starts(sim, "a");
     b.work[0] = NULL;
     define(sim, b);
-    for (size_t restarts = 0; restarts < 3; restarts++) { // the first restart still loads the keys
+    for (size_t restarts = 0; restarts < 3; restarts++) {
         sim_run(sim, restarts == 1 ? HOURS(3) : MINUTES(1));
         restart(sim->nodes[0]);
         sim_run(sim, MINUTES(11));
-        assert_int_equal(missed_count(sim->nodes[0]), restarts ? open_count : 0);
+        assert_int_equal(missed_count(sim->nodes[0]), 0);
     }
+    stay_off_for_a_month(sim);
+    sim_run(sim, MINUTES(15));
+    assert_int_equal(missed_count(sim->nodes[0]), open_count);
     scenario_end(sim);
 }
 
@@ -272,7 +289,7 @@ static void count_missed_tasks(const struct control_reply *reply, void *count)
 }
 
 // The other node's runs of the same keys are on the disk of the node that restarts.
-static void per_node_key_that_a_restart_does_not_load_is_recorded_as_missed(void **state)
+static void per_node_key_older_than_the_history_is_recorded_as_missed(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(10, 2, "2026-09-22 10:00:30");
@@ -287,9 +304,9 @@ static void per_node_key_that_a_restart_does_not_load_is_recorded_as_missed(void
     const size_t open_count = scenario_starts(sim, "a") / 2;
     b.work[0] = NULL;
     define(sim, b);
-    sim_run(sim, HOURS(3));
-    restart(sim->nodes[1]);
-    sim_run(sim, MINUTES(10));
+    sim_run(sim, MINUTES(5));
+    stay_off_for_a_month(sim);
+    sim_run(sim, SECONDS(40));
     scenario_request(sim->nodes[0],
                      &(struct control_request){.kind = CONTROL_RUNS, .job = "main/join", .limit = 500},
                      count_missed_tasks, &count);
@@ -300,20 +317,38 @@ static void per_node_key_that_a_restart_does_not_load_is_recorded_as_missed(void
     scenario_end(sim);
 }
 
-static void keys_of_one_join_do_not_displace_those_of_another(void **state)
+// `b` fails while 700 windows open, and is then backfilled. By then `a` has hardly any history left.
+static void every_open_key_completes_after_a_restart(void **state)
 {
     (void)state;
-    struct sim *sim = scenario_begin(11, 1, "2026-09-22 10:00:30");
-    struct stored_joins_key key = {0};
-    for (key.join = 1; key.join <= 2; key.join++) {
-        for (size_t i = 0; i <= STORED_JOINS_KEY_MAX; i++) {
-            memcpy(key.cause.b, &i, sizeof i);
-            stored_joins_save(&sim->nodes[0]->core->sources.stored_joins, &key);
-        }
-    }
-    sim_run(sim, SECONDS(20));
+    const int64_t first_ms = scenario_time("2026-09-22 10:01:00"), step_ms = SECONDS(20), count = 700;
+    const struct definition_trigger by_step = {.kind = DEFINITION_AFTER,
+                                               .jobs = BOTH,
+                                               .job_count = 2,
+                                               .all = true,
+                                               .period_ms = SECONDS(20),
+                                               .anchor_ms = first_ms};
+    struct sim *sim = scenario_begin(11, 1, "2026-09-22 10:00:50");
+    struct sim_job b = {.name = "b", .every_ms = SECONDS(20), .work = {"exit=1"}};
+    define(sim, (struct sim_job){.name = "a", .every_ms = SECONDS(20), .keep_runs = 8});
+    define(sim, b);
+    define(sim, (struct sim_job){.name = "join", .waits = &by_step, .work = {"for=10"}});
+    sim_run(sim, (uint64_t)(count * step_ms));
+    define(sim, (struct sim_job){.name = "a", .every_ms = HOURS(24), .keep_runs = 8});
     restart(sim->nodes[0]);
-    assert_int_equal(sim->nodes[0]->core->sources.stored_joins.count, 2 * STORED_JOINS_KEY_MAX);
+    b.work[0] = "for=10";
+    define(sim, b);
+    for (int64_t i = 0; i < count; i += 100) {
+        assert_int_equal(
+            sim_client_put(sim, sim->nodes[0],
+                           sim_job_backfill(sim, "b", first_ms + i * step_ms, first_ms + (i + 99) * step_ms)),
+            SIM_PUT_ADDED);
+        sim_run(sim, MINUTES(1));
+    }
+    assert_int_equal(scenario_starts(sim, "join"), count);
+    assert_int_equal(missed_count(sim->nodes[0]), 0);
+    sim_run(sim, MINUTES(2));
+    assert_in_range(sim->nodes[0]->core->sources.joins->count, 0, 40);
     scenario_end(sim);
 }
 
@@ -492,8 +527,9 @@ static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
             restart(sim->nodes[0]);
         assert_int_equal(wait_of(sim).since_ms, since_ms);
         assert_int_equal(missed_count(sim->nodes[0]), 0);
-        sim_run(sim, MINUTES(2 * JOINS_OPEN_MAX + 10));
-        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MAX);
+        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024; // no room beyond JOINS_OPEN_MIN
+        sim_run(sim, MINUTES(2 * JOINS_OPEN_MIN + 10));
+        assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MIN);
         scenario_end(sim);
     }
 }
@@ -576,9 +612,9 @@ int main(void)
         cmocka_unit_test(join_on_a_node_without_the_upstream_history_gets_it),
         cmocka_unit_test(window_that_was_complete_before_the_join_needs_new_runs),
         cmocka_unit_test(keys_beyond_the_limit_are_recorded_as_missed),
-        cmocka_unit_test(key_that_a_restart_does_not_load_is_recorded_as_missed),
-        cmocka_unit_test(per_node_key_that_a_restart_does_not_load_is_recorded_as_missed),
-        cmocka_unit_test(keys_of_one_join_do_not_displace_those_of_another),
+        cmocka_unit_test(key_older_than_the_history_is_recorded_as_missed),
+        cmocka_unit_test(per_node_key_older_than_the_history_is_recorded_as_missed),
+        cmocka_unit_test(every_open_key_completes_after_a_restart),
         cmocka_unit_test(completed_keys_are_never_recorded_as_missed),
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),

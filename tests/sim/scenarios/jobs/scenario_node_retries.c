@@ -197,7 +197,7 @@ static void count_runs(const struct control_reply *reply, void *count)
                         reply->is.run.root.time_ms == scenario_time("2026-09-22 00:00:00");
 }
 
-static void retry_after_the_failure_is_forgotten_finishes_the_chain(void **state)
+static void retry_of_a_failure_that_is_only_on_disk_completes_its_run(void **state)
 {
     (void)state;
     struct sim *sim = begin();
@@ -211,7 +211,7 @@ static void retry_after_the_failure_is_forgotten_finishes_the_chain(void **state
         sim->nodes[0],
         &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack", .run = "", .limit = 20},
         count_runs, &run_count);
-    assert_int_equal(run_count, 2);
+    assert_int_equal(run_count, 1);
     scenario_end(sim);
 }
 
@@ -383,7 +383,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retried_task_completes_the_downstream_run),
         cmocka_unit_test(restart_after_a_late_retry_repeats_nothing),
-        cmocka_unit_test(retry_after_the_failure_is_forgotten_finishes_the_chain),
+        cmocka_unit_test(retry_of_a_failure_that_is_only_on_disk_completes_its_run),
         cmocka_unit_test(repeated_retry_runs_the_chain_on_its_node),
         cmocka_unit_test(retry_with_any_outcome_runs_the_chain_on_its_node),
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),

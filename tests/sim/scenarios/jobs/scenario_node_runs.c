@@ -305,52 +305,38 @@ static void run_with_an_offline_node_is_among_the_failed(void **state)
     scenario_end(sim);
 }
 
-static void fill_summaries(struct core *core)
-{
-    for (int64_t i = 1; i <= SUMMARIES_COUNT_MAX; i++)
-        summaries_note(&core->sources, &(struct ledger_occurrence){.job = "main/other", .due_ms = i},
-                       LEDGER_OK);
-}
-
-// The first run has its summary already, like most of those that a restart loads. The second has none.
-static void summary_dropped_before_its_first_check_is_in_status(void **state)
+// The list is as good as full, and 200 runs wait for an offline node.
+static void runs_without_room_in_memory_get_their_summary(void **state)
 {
     (void)state;
-    struct sim *sim = scenario_begin(4, 1, "2026-09-22 10:08:20");
+    static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+    struct sim *sim = scenario_begin(4, 2, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "dump",
+                                                     .waits = &ON_GO,
+                                                     .rate = 1000,
+                                                     .spread = DEFINITION_SPREAD_ALL,
+                                                     .work = {"for=10"}});
     scenario_define(
         sim->nodes[0],
-        &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
-    scenario_define(sim->nodes[0], &(struct sim_job){.name = "merge", .waits = &AFTER_DUMP});
-    scenario_until(sim, "2026-09-22 10:11:00");
-    struct core *core = sim->nodes[0]->core;
-    struct ledger_occurrence task = core->sources.completions.items[0]->occurrence;
-    for (int lacks_summary = 0; lacks_summary < 2; lacks_summary++, task.due_ms -= (int64_t)MINUTES(10)) {
-        summaries_note(&core->sources, &task, LEDGER_OK);
-        fill_summaries(core);
-        assert_int_equal(is_in_status(sim->nodes[0], "main/dump"), lacks_summary);
+        &(struct sim_job){.name = "merge",
+                          .waits = &(struct definition_trigger){.kind = DEFINITION_AFTER,
+                                                                .jobs = AFTER_DUMP.jobs,
+                                                                .job_count = 1,
+                                                                .outcome = DEFINITION_OUTCOME_ANY},
+                          .work = {"for=10"}});
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[1]);
+    size_t *count = &sim->nodes[0]->core->self.inquiries.queues[INQUIRY_SUMMARY].count;
+    *count += SUMMARIES_COUNT_MAX;
+    for (size_t i = 0; i < 200; i++) {
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", MINUTES(10))),
+                         SIM_PUT_ADDED);
+        sim_run(sim, SECONDS(1));
     }
-    scenario_end(sim);
-}
-
-static void dropped_summary_is_in_status_until_the_job_is_edited(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(4, (struct sim_job){.catch_up_within_ms = HOURS(1)});
-    sim_run(sim, SECONDS(10));
-    sim_node_kill(sim->nodes[3]);
-    scenario_until(sim, "2026-09-22 10:12:00");
-    assert_false(is_in_status(sim->nodes[1], "main/dump"));
-    struct core *core = sim->nodes[0]->core;
-    assert_int_equal(core->sources.summaries.count, 1);
-    fill_summaries(core);
-    for (size_t i = 0; i < 3; i++)
-        assert_true(is_in_status(sim->nodes[i], "main/dump"));
-    sim_run(sim, SECONDS(1));
-    scenario_define(
-        sim->nodes[0],
-        &(struct sim_job){.name = "dump", .every_ms = MINUTES(10), .spread = DEFINITION_SPREAD_ALL});
-    sim_run(sim, SECONDS(5));
-    assert_false(is_in_status(sim->nodes[1], "main/dump"));
+    assert_int_equal(*count, SUMMARIES_COUNT_MAX + SUMMARIES_JOB_COUNT);
+    sim_run(sim, MINUTES(15));
+    assert_int_equal(scenario_starts(sim, "merge"), 200);
+    assert_int_equal(*count, SUMMARIES_COUNT_MAX);
     scenario_end(sim);
 }
 
@@ -623,13 +609,7 @@ static void success_on_one_node_is_not_the_last_run(void **state)
     scenario_end(sim);
 }
 
-static void count_range_limits(const struct control_reply *reply, void *count)
-{
-    *(size_t *)count += reply->kind == CONTROL_REPLY_EVENT_LOG &&
-                        reason_code(reply->is.log_entry.what) == REASON_LOG_UPSTREAM_RANGE_TOO_LONG;
-}
-
-static void missed_range_beyond_the_limit_is_in_the_event_log(void **state)
+static void long_missed_range_closes_every_downstream_task(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:00");
@@ -639,16 +619,21 @@ static void missed_range_beyond_the_limit_is_in_the_event_log(void **state)
     scenario_define(node,
                     &(struct sim_job){.name = "pack", .waits = &AFTER_DUMP, .spread = DEFINITION_SPREAD_ALL});
     sim_run(sim, SECONDS(15));
-    for (size_t expected = 0; expected < 2; expected++) {
-        size_t count = 0;
-        sim_node_power_cut(node);
-        sim_run(sim, MINUTES(expected ? 50 : 5));
-        sim_node_switch_on(node);
-        sim_run(sim, SECONDS(15));
-        scenario_request(node, &(struct control_request){.kind = CONTROL_WHY, .job = "main/pack"},
-                         count_range_limits, &count);
-        assert_int_equal(count, expected);
-    }
+    int64_t count = 0;
+    scenario_define(node, &(struct sim_job){.name = "dump",
+                                            .every_ms = SECONDS(1),
+                                            .spread = DEFINITION_SPREAD_ALL,
+                                            .work = {"for=10"}});
+    sim_run(sim, SECONDS(15));
+    sim_node_power_cut(node);
+    sim_run(sim, MINUTES(45));
+    sim_node_switch_on(node);
+    sim_run(sim, SECONDS(15));
+    assert_int_equal(database_number(&node->disk.database,
+                                     "SELECT COUNT(*) FROM item WHERE job = 'main/pack' AND run IS NULL",
+                                     NULL, &count),
+                     0);
+    assert_in_range(count, 45 * 60 - 20, 45 * 60 + 20);
     scenario_end(sim);
 }
 
@@ -668,11 +653,10 @@ int main(void)
         cmocka_unit_test(step_after_a_failed_task_ends_at_once),
         cmocka_unit_test(join_after_a_failed_task_ends_at_once_and_can_still_run),
         cmocka_unit_test(run_with_an_offline_node_is_among_the_failed),
-        cmocka_unit_test(summary_dropped_before_its_first_check_is_in_status),
-        cmocka_unit_test(dropped_summary_is_in_status_until_the_job_is_edited),
+        cmocka_unit_test(runs_without_room_in_memory_get_their_summary),
         cmocka_unit_test(downstream_job_runs_after_each_quiet_run),
         cmocka_unit_test(coalesced_range_counts_as_each_of_its_runs),
-        cmocka_unit_test(missed_range_beyond_the_limit_is_in_the_event_log),
+        cmocka_unit_test(long_missed_range_closes_every_downstream_task),
         cmocka_unit_test(later_label_creates_no_past),
         cmocka_unit_test(later_label_starts_the_file_watcher),
         cmocka_unit_test(wider_selector_creates_no_past),

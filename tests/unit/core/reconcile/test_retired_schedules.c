@@ -61,7 +61,7 @@ static void change(const struct definition *before)
 static struct answer *start_query(void)
 {
     support_core_advance(core, RETIRED_FIRST_MS);
-    retired_tick(&core->ingest);
+    support_core_run_timers(core);
     return core->answers.count ? core->answers.items[0] : NULL;
 }
 
@@ -100,7 +100,7 @@ static void unhandled_due_times_are_recorded_as_missed(void **state)
     (void)state;
     const struct definition definition = defined();
     change(&definition);
-    retired_tick(&core->ingest);
+    support_core_run_timers(core);
     // Wait first, because a live owner would handle the schedule itself
     assert_int_equal(core->answers.count, 0);
     struct answer *answer = start_query();

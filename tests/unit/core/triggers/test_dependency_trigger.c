@@ -80,17 +80,27 @@ static void each_result_makes_the_job_due_once(void **state)
     assert_int_equal(job->pending.count, 2);
 }
 
+// Like count_due(), with an empty disk.
+static size_t count_joined(struct job *job)
+{
+    (void)count_due(job);
+    for (const struct effect *effect; (effect = support_core_next(core, EFFECT_QUERY)); (void)count_due(job))
+        joins_rows_done(&core->sources, effect->is.query.query, false);
+    return count_due(job);
+}
+
 static void fan_in_needs_results_of_the_same_due_time(void **state)
 {
     (void)state;
     const struct definition_trigger after_both = {
         .kind = DEFINITION_AFTER, .jobs = both, .job_count = 2, .all = true};
     struct job *job = job_with(support_definition("report"), &after_both);
+    job->triggers[0].join = base_alloc(1, sizeof *job->triggers[0].join);
     add_result("main/backup", 1, 0);
     add_result("main/scrub", 2, 0);
-    assert_int_equal(count_due(job), 0);
+    assert_int_equal(count_joined(job), 0);
     add_result("main/scrub", 1, 0);
-    assert_int_equal(count_due(job), 1);
+    assert_int_equal(count_joined(job), 1);
 }
 
 static void old_result_makes_nothing_due(void **state)

@@ -133,11 +133,12 @@ static void only_results_that_a_join_needs_are_kept_past_a_day(void **state)
     add_result("main/backup", 2, 1, LEDGER_OK);
     support_core_advance(core, 26 * HOUR_MS);
     add_result("main/sync", 3, 1, LEDGER_OK); // adding a result prunes old ones
-    assert_int_equal(core->sources.completions.count, 2);
+    assert_int_equal(core->sources.completions.count, 1);
     for (int i = 0; i <= COMPLETIONS_COUNT_MAX; i++)
         add_result("main/sync", 4 + i, 1, LEDGER_OK);
     assert_in_range(core->sources.completions.count, 2, COMPLETIONS_COUNT_MAX + 1);
-    assert_int_equal(core->sources.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
+    assert_int_equal(core->sources.joins->count, 1);
+    assert_int_equal(core->sources.joins->keys->key.root.time_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
 }
 
 static void upstream_failure_is_logged_for_downstream_job(void **state)

@@ -1,0 +1,48 @@
+// inquiry_rule.h - what the reconciler (reconciler.h) needs to know about one kind of inquiry.
+#ifndef NODE_CORE_RECONCILE_INQUIRY_RULE_H
+#define NODE_CORE_RECONCILE_INQUIRY_RULE_H
+
+#include "node/core/api/api.h"
+#include "node/core/query/history_query.h"
+#include "node/core/state/inquiries.h"
+
+enum inquiry_next_step {
+    INQUIRY_SETTLED,
+    INQUIRY_ASK,  // send a query, or a further one
+    INQUIRY_WAIT, // start over after a pause, or when woken
+};
+
+struct inquiry_query {
+    struct effect_query filter; // preset to the records of the subject's run
+    enum query_reach reach;     // preset to QUERY_FLEET
+};
+
+struct inquiry_rule {
+    // Adjusts the query and returns INQUIRY_ASK, unless none is needed now.
+    enum inquiry_next_step (*ask)(struct api *api, struct inquiry *inquiry, struct inquiry_query *query);
+    // Writes the records that follow from the answer, whose history is sorted.
+    enum inquiry_next_step (*judge)(struct api *api, struct inquiry *inquiry, struct answer *answer);
+    // How often a query is repeated because an online node has not answered. A wrong skip record is outranked
+    // by the result when that arrives, so only a rule that can start or end a run needs UINT32_MAX.
+    uint32_t patience_count;
+    size_t parallel_count; // queries in progress at once
+    uint64_t interval_ms;  // least time between two queries
+    uint64_t wait_min_ms,
+        wait_max_ms; // bounds of the pause, which grows with the time since the last inquiry_open()
+};
+
+// Returns the filter for the next page of a job's history, newest first, up to wall time `until_ms`.
+struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job, int64_t until_ms);
+// Advances past the page in `history`. Returns false, and goes back to the first page, if it was the last.
+// Pages overlap.
+bool inquiry_turn_page(struct inquiry *inquiry, struct history *history);
+
+extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
+    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE;
+
+// These open the inquiries that follow from the passing of time. Called by reconciler_survey().
+void departed_claims_survey(struct api *api);
+void missed_tasks_survey(struct api *api);
+void unstarted_runs_survey(struct api *api);
+
+#endif

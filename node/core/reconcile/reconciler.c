@@ -1,0 +1,177 @@
+#include "node/core/reconcile/reconciler.h"
+
+#include "node/core/ingest/ingest.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/state/self.h"
+#include "proto/base/backoff.h"
+
+enum {
+    STEP_COUNT = BOUND(32, 2), // inquiries of one kind that are examined in one step
+    NOT_READY_MS = 1000,
+    REST_ROW_COUNT = 64,
+    REST_MS = 50, // a large answer is followed by a pause for each of this many rows
+};
+
+static const struct backoff UNANSWERED = {1000, 3600 * 1000};
+
+static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
+    [INQUIRY_DOUBT] = &DOUBT_RULE,           [INQUIRY_CAUSE] = &CAUSE_RULE,
+    [INQUIRY_JOB_CLAIMS] = &JOB_CLAIMS_RULE, [INQUIRY_CLAIM] = &CLAIM_RULE,
+    [INQUIRY_OWN_TASKS] = &OWN_TASKS_RULE,   [INQUIRY_SCHEDULE] = &SCHEDULE_RULE,
+    [INQUIRY_LOST_TASKS] = &LOST_TASKS_RULE, [INQUIRY_ENDED_JOIN] = &ENDED_JOIN_RULE,
+    [INQUIRY_SUMMARY] = &SUMMARY_RULE,       [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
+};
+
+static timer_callback start_queries;
+static answer_callback on_answer;
+
+static bool may_reconcile(const struct api *api)
+{
+    return api->self->is_ready && fleet_is_settled(api->fleet) && !fleet_is_out(api->fleet) &&
+           api->self->storage != EVENT_STORAGE_FAILED;
+}
+
+static void plan_queries(struct api *api, uint64_t at_ms)
+{
+    timer_start(&api->self->timers, &api->self->inquiries.timer, MAX_OF(at_ms, api->self->now_ms),
+                start_queries, api);
+}
+
+static void enqueue(struct api *api, struct inquiry *inquiry)
+{
+    struct inquiry_queue *queue = &api->self->inquiries.queues[inquiry->kind];
+    inquiry->state = INQUIRY_QUEUED;
+    inquiry->next = NULL;
+    *(queue->first ? &queue->last->next : &queue->first) = inquiry;
+    queue->last = inquiry;
+    plan_queries(api, 0);
+}
+
+static void on_due(void *api, struct timeout *timer)
+{
+    struct inquiry *inquiry = CONTAINER_OF(timer, struct inquiry, timer);
+    if (inquiry->state == INQUIRY_RESTING)
+        enqueue(api, inquiry);
+    else if (inquiry->state == INQUIRY_OUTDATED)
+        inquiry_wake(((struct api *)api)->self, inquiry, REST_MS);
+}
+
+void reconciler_init(struct api *api)
+{
+    inquiries_init(&api->self->inquiries, on_due, api);
+}
+
+// Ends a round of queries.
+static void conclude(struct api *api, struct inquiry *inquiry, enum inquiry_next_step next)
+{
+    const struct inquiry_rule *rule = RULES[inquiry->kind];
+    assert(next != INQUIRY_ASK);
+    if (next == INQUIRY_SETTLED && inquiry->state != INQUIRY_OUTDATED) {
+        inquiry_close(api->self, inquiry);
+        return;
+    }
+    inquiry->state = INQUIRY_RESTING;
+    inquiry->page_ms = inquiry->step = inquiry->miss_count = 0;
+    if (next == INQUIRY_WAIT)
+        inquiry_wake(
+            api->self, inquiry,
+            MIN_OF(rule->wait_min_ms + (api->self->now_ms - inquiry->woken_ms) / 4, rule->wait_max_ms));
+}
+
+static void ask(struct api *api, struct inquiry *inquiry)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    struct inquiry_query query = {.filter = {.kind = run->due_ms ? EFFECT_QUERY_DUE : EFFECT_QUERY_CAUSE,
+                                             .job = run->job,
+                                             .cause = run->cause,
+                                             .since_ms = run->due_ms,
+                                             .until_ms = run->due_ms,
+                                             .limit = 1},
+                                  .reach = QUERY_FLEET};
+    const enum inquiry_next_step next = RULES[inquiry->kind]->ask(api, inquiry, &query);
+    if (next != INQUIRY_ASK) {
+        conclude(api, inquiry, next);
+        return;
+    }
+    api->self->inquiries.queues[inquiry->kind].asking_count++;
+    inquiry->return_count = api->fleet->contacts.return_count;
+    query_start(api->ingest, query.filter, query.reach, on_answer, inquiry);
+}
+
+// Returns true if every node that is online has answered. One that has returned meanwhile was not asked.
+static bool is_complete(const struct api *api, const struct inquiry *inquiry, const struct answer *answer)
+{
+    return answer->local || (query_is_complete(api->ingest, answer) &&
+                             inquiry->return_count == api->fleet->contacts.return_count);
+}
+
+static void on_answer(void *context, struct answer *answer)
+{
+    struct inquiry *inquiry = context;
+    struct api *api = inquiry->context;
+    const struct inquiry_rule *rule = RULES[inquiry->kind];
+    struct inquiry_queue *queue = &api->self->inquiries.queues[inquiry->kind];
+    assert(inquiry->state >= INQUIRY_ASKING && queue->asking_count > 0);
+    queue->asking_count--;
+    queue->rest_ms =
+        MAX_OF(queue->rest_ms, api->self->now_ms + answer->history.count / REST_ROW_COUNT * REST_MS);
+    if (queue->first)
+        plan_queries(api, 0);
+    if (!may_reconcile(api) ||
+        (!is_complete(api, inquiry, answer) && inquiry->miss_count < rule->patience_count)) {
+        inquiry->state = INQUIRY_RESTING;
+        inquiry_wake(api->self, inquiry, backoff_after_ms(&UNANSWERED, inquiry->miss_count++));
+        return;
+    }
+    history_sort(&answer->history);
+    const enum inquiry_next_step next = rule->judge(api, inquiry, answer);
+    inquiry->step++;
+    if (next == INQUIRY_ASK)
+        ask(api, inquiry);
+    else
+        conclude(api, inquiry, next);
+}
+
+static void serve_queue(struct api *api, struct inquiry_queue *queue, const struct inquiry_rule *rule)
+{
+    struct self *self = api->self;
+    for (size_t count = 0; queue->first && queue->asking_count < rule->parallel_count; count++) {
+        if (self->now_ms < queue->rest_ms || count == STEP_COUNT) {
+            plan_queries(api, MAX_OF(queue->rest_ms, self->now_ms + 1));
+            return;
+        }
+        struct inquiry *inquiry = queue->first;
+        const uint64_t steps = self->effort.calendar_steps;
+        queue->first = inquiry->next;
+        inquiry->state = INQUIRY_ASKING;
+        timer_stop(&self->timers, &inquiry->timer);
+        ask(api, inquiry);
+        // Calendars may take one step's budget per second
+        queue->rest_ms = self->now_ms + rule->interval_ms +
+                         (self->effort.calendar_steps - steps) * 1000 / SELF_CALENDAR_STEPS;
+    }
+}
+
+static void start_queries(void *context, struct timeout *timer)
+{
+    struct api *api = context;
+    (void)timer;
+    if (!may_reconcile(api))
+        plan_queries(api, api->self->now_ms + NOT_READY_MS);
+    for (size_t kind = 0; may_reconcile(api) && kind < INQUIRY_KIND_COUNT; kind++)
+        serve_queue(api, &api->self->inquiries.queues[kind], RULES[kind]);
+}
+
+void reconciler_survey(struct api *api)
+{
+    if (!may_reconcile(api))
+        return;
+    if (fleet_scan_is_due(api->fleet, &api->survey.scan_ms)) {
+        departed_claims_survey(api);
+        missed_tasks_survey(api);
+    }
+    unstarted_runs_survey(api);
+    retired_wake(api->ingest, api->self->inquiries.oldest_cause_ms);
+    api->self->inquiries.oldest_cause_ms = INT64_MAX;
+}

@@ -1,0 +1,32 @@
+// reconciler.h - asks the fleet about what is unsettled (state/inquiries.h), and has the missing records
+// written.
+//
+// A job's owner records a run as missed when it sees the deadline pass: in backlog/backlog_admission.c for a
+// cause, and in scheduler/misfire_catch_up.c for a due time. Where no owner saw that, an inquiry decides:
+//
+//   open_settlement.c     the owner changed, and a node that may have started the run is out of reach
+//   departed_claims.c     a node claimed the run and left for good
+//   retired_schedules.c   the schedule was replaced or deleted before its due times had a record
+//   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
+//     retired_causes.c      an edit overtook it
+//     retired_joins.c       an edit ended the join that waited for it
+//     missed_tasks.c        it expired while this node was offline
+//     unstarted_runs.c      it expired while all of the job's nodes were offline
+//   run_summaries.c       a run on every node has ended, or only offline nodes remain
+//
+// Those files hold the rules (inquiry_rule.h). The reconciler decides when to ask, how many queries run at
+// once, whether an answer is complete, and when to ask again.
+#ifndef NODE_CORE_RECONCILE_RECONCILER_H
+#define NODE_CORE_RECONCILE_RECONCILER_H
+
+struct api;
+struct job;
+
+void reconciler_init(struct api *api);
+// Looks for nodes that have departed or returned, and for causes that have expired or come late. Call once
+// per second.
+void reconciler_survey(struct api *api);
+// Opens an inquiry for each of the job's doubts (job/open_occurrences.h), if a review is due.
+void reconciler_review(struct api *api, struct job *job);
+
+#endif

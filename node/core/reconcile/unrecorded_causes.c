@@ -1,0 +1,123 @@
+// unrecorded_causes.c - writes the skip record of a cause that can no longer run, unless its run has a
+// record.
+//
+// The record is looked up by key, first on the local disk and then in the fleet. It is either the run's own,
+// or one with a count that covers the cause's time (triggers/dropped_causes.h).
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/reconcile/retired_schedules.h"
+#include "node/core/run/skip_writer.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence_id.h"
+
+enum step { LOCAL_RUN, LOCAL_COUNT, FLEET_RUN, FLEET_COUNT };
+
+static struct job *find_job(const struct api *api, const struct ledger_occurrence *run)
+{
+    struct job *job = jobs_find(api->jobs, run->job);
+    return job && job->incarnation == run->incarnation ? job : NULL;
+}
+
+// Returns INQUIRY_ASK if the cause needs a record, as far as memory tells. Sets `*ret_doubt` if it may have
+// run on a node that is gone.
+static enum inquiry_next_step examine(struct api *api, const struct inquiry *inquiry,
+                                      struct reason *ret_doubt)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    const struct inquiry_cause *cause = inquiry->detail;
+    const struct attempts_key key = attempts_key_of(run, 0);
+    const struct job *job = find_job(api, run);
+    if ((job && attempts_is_handled(&job->attempts, &key)) ||
+        cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
+        return INQUIRY_SETTLED;
+    if (cause->origin != INQUIRY_RETIRED)
+        return INQUIRY_ASK;
+    CLEANUP(retired_view_deinit) struct retired_view view = {0};
+    const int outcome = retired_view_init(&view, api->ingest, run);
+    if (outcome == RETIRED_OBSOLETE) // the edit has lost to another
+        return INQUIRY_SETTLED;
+    return !outcome && retired_may_close(api->ingest, &view, cause->at_ms, ret_doubt) ? INQUIRY_ASK
+                                                                                      : INQUIRY_WAIT;
+}
+
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    if (inquiry->step == LOCAL_COUNT || inquiry->step == FLEET_COUNT) {
+        query->filter.kind = EFFECT_QUERY_DUE;
+        query->filter.since_ms = query->filter.until_ms = cause->at_ms;
+    }
+    query->reach = inquiry->step < FLEET_RUN ? QUERY_LOCAL : QUERY_FLEET;
+    return inquiry->step ? INQUIRY_ASK : examine(api, inquiry, &(struct reason){0});
+}
+
+// Returns true if the row is the cause's run or one of its tasks, or a count that covers it.
+static bool is_about(const struct history_item *row, const struct ledger_occurrence *run,
+                     const struct inquiry_cause *cause)
+{
+    const bool is_same_schedule = row->key.schedule_version == run->schedule_version;
+    if (row->incarnation != run->incarnation ||
+        (row->key.trigger != run->trigger && run->trigger != OCCURRENCE_RUN_REQUEST))
+        return false;
+    if (hash_is_zero(&row->key.cause))
+        return is_same_schedule && row->key.due_ms <= cause->at_ms && cause->at_ms <= row->last_due_ms;
+    if (!row->run_count && attempts_is_provisional(row->reason) &&
+        (!is_same_schedule || cause->origin == INQUIRY_GIVEN_UP))
+        return false;
+    return hash_equal(&row->key.cause, &run->cause);
+}
+
+static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *inquiry)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    const struct attempts_key key = attempts_key_of(&inquiry->subject, 0);
+    struct reason doubt = {0};
+    const enum inquiry_next_step next = examine(api, inquiry, &doubt);
+    if (next != INQUIRY_ASK)
+        return next;
+    const bool is_lost = doubt.packed[0] && reason_class(inquiry->list) != REASON_CLASS_BLACKOUT;
+    const struct ledger_skip skip = {.occurrence = inquiry->subject,
+                                     .root = cause->root,
+                                     .cause_record = cause_find_record(api->ingest->sources, &key),
+                                     .triggered_ms = cause->at_ms,
+                                     .count = 1,
+                                     .status = is_lost ? LEDGER_LOST : cause->status,
+                                     .reason = is_lost ? doubt.packed : inquiry->list};
+    skip_write(api->runs, find_job(api, &inquiry->subject), skip,
+               (struct skip_options){.is_inferred = cause->origin == INQUIRY_EXPIRED});
+    return INQUIRY_SETTLED;
+}
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    const struct inquiry_cause *cause = inquiry->detail;
+    bool has_other_task = false;
+    for (size_t i = 0; i < answer->history.count; i++) {
+        const struct history_item *row = &answer->history.items[i];
+        if (!is_about(row, run, cause))
+            continue;
+        if (node_id_is_zero(&run->target) || node_id_equal(&run->target, &row->key.target))
+            return INQUIRY_SETTLED;
+        has_other_task = true;
+    }
+    if (inquiry->step == FLEET_RUN && cause->condition == INQUIRY_IF_ELSEWHERE && !has_other_task)
+        return INQUIRY_SETTLED;
+    // The record may have been deleted, unless its event or request is still stored (job/low_water_mark.h)
+    const struct attempts_key key = attempts_key_of(run, 0);
+    if (cause->since_ms <= answer->history_end.deleted_ms &&
+        !cause_find_record(api->ingest->sources, &key).size)
+        return INQUIRY_SETTLED;
+    return inquiry->step < (cause->condition == INQUIRY_IF_NOT_HERE ? LOCAL_COUNT : FLEET_COUNT)
+               ? INQUIRY_ASK
+               : write_skip(api, inquiry);
+}
+
+const struct inquiry_rule CAUSE_RULE = {ask,
+                                        judge,
+                                        .patience_count = 1,
+                                        .parallel_count = BOUND(8, 2),
+                                        .wait_min_ms = RETIRED_RECHECK_MS,
+                                        .wait_max_ms = 4 * RETIRED_RECHECK_MS};
