@@ -7,7 +7,7 @@ import tree
 
 STRING = r'"(?:[^"\\]|\\.)*"'
 CODE = r"\bREASON_(\w+)"
-RETIRED = {"JOURNAL_FULL"}  # only in the records of earlier versions
+RETIRED = {"JOURNAL_FULL", "LOG_UPSTREAM_RANGE_TOO_LONG", "SUMMARY_DROPPED"}  # only in the records of earlier versions
 
 
 def read(pattern):

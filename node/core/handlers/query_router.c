@@ -44,8 +44,8 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         run_events_row(&core->schedule, query, row);
         return;
     case QUERY_RETRY:
-        if (signer_counts(signer_check(&core->jobs, row)))
-            retried_task_row(&core->sources, row);
+        if (signer_counts(signer_check(&core->jobs, row)) && retried_task_wants(&core->sources, row))
+            completions_recall(&core->sources, row);
         return;
     case QUERY_JOIN:
         if (row->kind == EVENT_ROW_META || signer_counts(signer_check(&core->jobs, row)))
@@ -94,7 +94,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         run_events_rows_done(&core->schedule, query, more);
         return;
     case QUERY_RETRY:
-        retried_task_row(&core->sources, NULL);
+        retried_task_rows_done(&core->sources);
         return;
     case QUERY_JOIN:
         joins_rows_done(&core->sources, query, failed);

@@ -33,6 +33,7 @@ void triggers_init(struct schedule *schedule)
         [BACKLOG_BOOT] = &LOCAL,
         [BACKLOG_FILE] = &LOCAL,
     };
+    schedule->sources->completions.before_eviction = joins_update_all;
     backlog_admission_init(schedule, SOURCES);
 }
 

@@ -246,9 +246,7 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
 static void remove_item(struct trigger_sources *sources, size_t at)
 {
     struct completions *store = &sources->completions;
-    for (size_t i = 0; i < store->downstream_count; i++) // a join must have seen it
-        if (store->downstreams[i].job->triggers[store->downstreams[i].trigger].join)
-            joins_update(sources, store->downstreams[i].job, store->downstreams[i].trigger);
+    store->before_eviction(sources);
     store->size -= store->items[at]->envelope.size;
     item_free(store->items[at]);
     SORTED_REMOVE(store->items, store->count, at);

@@ -75,10 +75,11 @@ struct completions {
     // need the upstream results as proof (job/run_version.h).
     struct completions_downstream *replaced;
     size_t replaced_count, replaced_capacity;
-    uint32_t rate_max; // the highest rate of the downstream jobs
-    bool is_stale;     // the job table changed, so the downstream list must be rebuilt
+    void (*before_eviction)(struct trigger_sources *sources); // lets the joins copy what they need
+    uint32_t rate_max;                                        // the highest rate of the downstream jobs
+    bool is_stale; // the job table changed, so the downstream list must be rebuilt
     // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
-    // `processed`.
+    // `processed`; any other value than `serial` has them look again.
     uint64_t serial, processed;
     uint64_t recalled;            // retried_task_recall() has seen the items up to this one
     struct ledger_root recalling; // the root whose records it is reading, or zero

@@ -137,6 +137,15 @@ struct join *joins_update(struct trigger_sources *sources, const struct job *job
     return join;
 }
 
+void joins_update_all(struct trigger_sources *sources)
+{
+    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
+        const struct completions_downstream *downstream = &sources->completions.downstreams[i];
+        if (downstream->job->triggers[downstream->trigger].join)
+            joins_update(sources, downstream->job, downstream->trigger);
+    }
+}
+
 // --- what a join waits for ---
 
 // Returns true if the chain may have begun with a file change or a boot, and nothing shows that it did so on

@@ -97,14 +97,14 @@ bool retried_task_recall(struct trigger_sources *sources)
     return ledger_root_is_zero(&store->recalling);
 }
 
-void retried_task_row(struct trigger_sources *sources, const struct event_row *row)
+bool retried_task_wants(const struct trigger_sources *sources, const struct event_row *row)
 {
-    struct completions *store = &sources->completions;
-    if (!row) {
-        store->recalling = (struct ledger_root){0};
-        store->processed = UINT64_MAX;
-    } else if (upstream_has_key(&(struct upstream_result){.root = row_root(row)},
-                                &(struct upstream_key){.root = store->recalling})) {
-        completions_recall(sources, row);
-    }
+    return upstream_has_key(&(struct upstream_result){.root = row_root(row)},
+                            &(struct upstream_key){.root = sources->completions.recalling});
+}
+
+void retried_task_rows_done(struct trigger_sources *sources)
+{
+    sources->completions.recalling = (struct ledger_root){0};
+    sources->completions.processed = UINT64_MAX;
 }

@@ -23,7 +23,8 @@ bool retried_task_has_triggered(const struct job *job, uint16_t trigger, const s
 
 // Returns true if the tasks that the known retries repeat are in memory. Otherwise reads them from disk.
 bool retried_task_recall(struct trigger_sources *sources);
-void retried_task_row(struct trigger_sources *sources,
-                      const struct event_row *row); // takes NULL after the last
+// Returns true if a row of that query belongs to the retry's chain.
+bool retried_task_wants(const struct trigger_sources *sources, const struct event_row *row);
+void retried_task_rows_done(struct trigger_sources *sources);
 
 #endif

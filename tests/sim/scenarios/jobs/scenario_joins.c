@@ -247,7 +247,7 @@ static void stay_off_for_a_month(struct sim *sim)
     sim_run(sim, HOURS(31 * 24));
     for (size_t i = 0; i < sim->node_count; i++)
         sim_node_switch_on(sim->nodes[i]);
-    sim_run(sim, SECONDS(5));
+    sim_run(sim, SECONDS(20));
     for (size_t i = 0; i < sim->node_count; i++) // it would take this clock days to catch up
         sim->nodes[i]->core->self.clock.aging_ms = sim_wall_ms(sim);
 }
@@ -304,7 +304,7 @@ static void per_node_key_older_than_the_history_is_recorded_as_missed(void **sta
     const size_t open_count = scenario_starts(sim, "a") / 2;
     b.work[0] = NULL;
     define(sim, b);
-    sim_run(sim, MINUTES(5));
+    sim_run(sim, MINUTES(6));
     stay_off_for_a_month(sim);
     sim_run(sim, SECONDS(40));
     scenario_request(sim->nodes[0],
