@@ -309,9 +309,11 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
         struct listed *listed = find_listed(walk, &series);
         const bool is_new = !listed;
         if (listed && walk->sees_all && sqlite3_column_int(statement, 10) == ENVELOPE_RESULT) {
-            walk->listed_count +=
-                series.last_ms < listed->result_ms && walk->listed_count < walk->query->limit;
-            listed->result_ms = series.last_ms;
+            // The requester counts distinct ends within its window, and must not find fewer
+            // (ledger/history_page.h)
+            const int64_t end_ms = MIN_OF(series.last_ms, until_of(walk->query));
+            walk->listed_count += end_ms < listed->result_ms && walk->listed_count < walk->query->limit;
+            listed->result_ms = end_ms;
         }
         if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX && !node_id_is_zero(&item.first.target))
             walk->listed_count = walk->query->limit;

@@ -69,6 +69,25 @@ static void range_is_returned_with_the_items_it_covers(void **state)
     support_rows_deinit(&rows);
 }
 
+// Two nodes ran the same block. A requester takes a page with fewer ends than its limit for the last one.
+static void results_that_end_together_in_the_window_count_once(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    put_block_result(SUPPORT_WALL_MS - 5000, 1);
+    put_block(SUPPORT_WALL_MS, 10);
+    put_block_result(SUPPORT_WALL_MS, 6);
+    put_block_result(SUPPORT_WALL_MS, 4);
+    const struct effect_query query = {.query = 1,
+                                       .kind = EFFECT_QUERY_RUNS,
+                                       .job = "main/block",
+                                       .until_ms = SUPPORT_WALL_MS + 3000,
+                                       .limit = 2};
+    support_store_query(fixture, &query, &rows);
+    assert_int_equal(rows.count, 4);
+    support_rows_deinit(&rows);
+}
+
 // Returns the run id of due time `index` of a block. Only the first run of a block is indexed.
 static struct run_id run_in_block(uint32_t index, const struct node_id *executor)
 {
@@ -188,6 +207,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_block_of_claims_is_open_until_every_due_time_has_a_result),
         TEST(range_is_returned_with_the_items_it_covers),
+        TEST(results_that_end_together_in_the_window_count_once),
         TEST(run_within_a_block_is_found_by_id_prefix),
         TEST(a_claim_is_settled_by_a_range_that_covers_it),
         TEST(seek_stops_at_the_due_time_within_a_range_that_may_match),
