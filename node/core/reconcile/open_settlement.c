@@ -7,8 +7,7 @@
 //   a record is found                           the occurrence is dropped from the list; a record of a due
 //                                                 time also accounts for the earlier ones of its range
 //   none, and it lies after the horizon         it did not run: the owner applies the catch-up policy;
-//   another
-//                                                 node only records it as missed once it is too late
+//                                                another node only records it as missed once it is too late
 //   none, and the awaited nodes were expelled   `lost`, with the reason OUTCOME_UNKNOWN; the real result
 //     or have been offline for a day              outranks this if it ever arrives
 //   otherwise                                   it stays open
