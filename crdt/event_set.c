@@ -108,6 +108,7 @@ static void drop_at(struct event_set *set, size_t at)
     unlink_copy(item);
     tree_remove(&set->by_id, &item->id);
     uncount_signer(set, &item->signer);
+    set->size_bytes -= item->is_from_worker ? 0 : item->envelope.size;
     fingerprint_remove(&set->live, &item->id.hash);
     record_queue_add(&set->dropped, &item->id);
     set->generation++;
@@ -143,6 +144,7 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
     *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
     tree_add(&set->by_id, &item->by_id, &item->id);
     count_signer(set, &item->signer);
+    set->size_bytes += item->is_from_worker ? 0 : item->envelope.size;
     fingerprint_add(&set->live, &item->id.hash);
     set->generation++;
 }

@@ -54,6 +54,7 @@ struct event_set {
     size_t count, capacity;
     struct event_set_signer *signers; // owned; event count per signer, sorted by id
     size_t signer_count, signer_capacity;
+    size_t size_bytes; // of the envelopes, except those of workers, which must not keep others out
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     int64_t pruned_ms;   // wall time of the last pruning; events that had expired by then are rejected

@@ -158,6 +158,7 @@
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
+    ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \
     ROW(BOOT_EXPIRED, OTHER, "the job could not run within an hour of the boot") \
     ROW(STREAM_LINES_CANCELLED, OTHER, "waiting lines were cancelled: {count:number}") \

@@ -131,6 +131,9 @@ void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row 
     assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
     if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
         return;
+    if (job->spec.is_paused && !jobs_pause_holds(job, stamp_wall_ms(row.stamp)))
+        row.origin =
+            ~row.origin; // it is to be skipped, so it must not wait behind the rows that the pause holds
     row.incarnation = job->incarnation;
     row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
     if (row.kind != BACKLOG_REQUEST && finished_may_lack(job->attempts.finished, stamp_wall_ms(row.stamp))) {

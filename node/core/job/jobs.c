@@ -281,6 +281,18 @@ bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
     return false;
 }
 
+bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
+{
+    // Services and alerts follow from the state at the end of the pause
+    return job->spec.is_paused && job->suspension && caused_ms && caused_ms < job->suspension->from_ms &&
+           !job->spec.is_service && !job->spec.has_alert_trigger;
+}
+
+bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
+{
+    return pending->attempt == 1 && jobs_pause_holds(job, pending->progress.caused_ms);
+}
+
 int64_t jobs_resumed_ms(const struct job *job)
 {
     uint64_t stamp = 0;

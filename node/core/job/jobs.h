@@ -492,6 +492,10 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
 // of that node's attempts is then as unknown as if it were dead.
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 
+// Returns true if a run for a cause from wall time `caused_ms` was accepted before an operator paused the
+// job. It waits for the end of the pause, whereas later ones are skipped.
+bool jobs_pause_holds(const struct job *job, int64_t caused_ms);
+bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); // the same for a claimed run
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
 // Replaces `last` with the given outcome if that is more recent.

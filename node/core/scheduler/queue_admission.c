@@ -128,8 +128,11 @@ static struct reason explain_wait_limit(const struct schedule *schedule, const s
 
 void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    schedule_close(schedule, job, &pending->key, LEDGER_MISSED,
-                   explain_wait_limit(schedule, job, pending).packed);
+    if (jobs_is_held(job, pending))
+        schedule_skip(schedule, job, pending, job->suspension->reason);
+    else
+        schedule_close(schedule, job, &pending->key, LEDGER_MISSED,
+                       explain_wait_limit(schedule, job, pending).packed);
 }
 
 static uint64_t round_to_seconds(uint64_t span_ms)

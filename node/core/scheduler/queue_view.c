@@ -202,7 +202,8 @@ static void emit_held(const struct schedule *schedule, const struct queue_view *
                            .job = job->name,
                            .priority = definition_priority(jobs_definition(schedule->jobs, job)),
                            .length_from = CONTROL_LENGTH_UNKNOWN,
-                           .waits_for = reason.packed,
+                           .waits_for =
+                               jobs_is_held(job, pending) ? REASON_CONST(WAITS_FOR_RESUME) : reason.packed,
                            .behind = ""}};
     fill_pending(schedule, job, pending, &reply.is.queue_entry);
     show_vote_wait(schedule,

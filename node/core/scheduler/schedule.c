@@ -295,7 +295,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         close_edited(schedule, job, pending);
     else if (attempts_is_event(key) && !cause_describe(schedule->sources, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
-    else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
+    else if (job->suspension && job->suspension->status == LEDGER_SKIPPED && !jobs_is_held(job, pending))
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
@@ -345,6 +345,11 @@ static bool advance_pending(struct schedule *schedule, struct job *job, struct j
         jobs_leave_queue(schedule->jobs, job, pending);
         return false;
     }
+    if (jobs_is_held(job, pending)) {
+        jobs_leave_queue(schedule->jobs, job, pending);
+        pending->cause = FRAME_QUEUED;
+        return true;
+    }
     enum start_decision decision = pending->entry ? START_LATER : concurrency_decide(schedule, job, pending);
     return decision == START_NOW ? admit(schedule, job, pending) : decision == START_LATER;
 }
@@ -383,7 +388,8 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
         at++;
     assert(at < job->pending.count);
     if (!schedule_may_start(schedule, job) || !jobs_runs_on(schedule->jobs, job, &schedule->self->id) ||
-        job->pending.items[at].start_ms > schedule->self->wall_ms) {
+        job->pending.items[at].start_ms > schedule->self->wall_ms ||
+        jobs_is_held(job, &job->pending.items[at])) {
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
         bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at], true);

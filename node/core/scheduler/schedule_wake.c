@@ -189,6 +189,8 @@ static uint32_t local_run_limit(const struct definition *definition)
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
+    if (jobs_is_held(job, pending))
+        return false;
     if (schedule_is_admitted(job, pending)) {
         if (job->ownership.is_executor ? pending->progress.state == ATTEMPT_DEFERRED
                                        : !schedule_may_resume(schedule, job, &pending->key))

@@ -237,8 +237,8 @@ static void close_pending(struct schedule *schedule, struct job *job)
     assert(job->suspension && job->ownership.role == OWNER_STATE_OWNER);
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        bool is_over =
-            job->suspension->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
+        bool is_over = job->suspension->status != LEDGER_BLOCKED &&
+                       pending.start_ms <= schedule->self->wall_ms && !jobs_is_held(job, &pending);
         if (!is_over) {
             job->pending.items[kept++] = pending;
             continue;

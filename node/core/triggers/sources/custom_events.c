@@ -37,12 +37,25 @@ static void warn_full(struct trigger_sources *sources)
                   sources->self->events.count);
 }
 
+// Returns true if this node accepts further events from clients and webhooks. Those of peers are always
+// stored.
+static bool has_space(const struct trigger_sources *sources)
+{
+    const uint64_t size_max_bytes = sources->self->store_space.size_max_bytes;
+    return !size_max_bytes || sources->self->events.size_bytes < size_max_bytes / 2;
+}
+
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
     struct custom_events *events = &sources->custom_events;
     struct event_set *set = &sources->self->events;
     const struct event_set_trust trust = trust_of(sources);
+    if (origin == INGEST_CLIENT && !has_space(sources)) {
+        result->text = "unexpired events take half of this node's database; wait, use a shorter expiry, or "
+                       "raise `agent --store-size`";
+        return INGEST_REFUSED;
+    }
     int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
                   : origin == INGEST_CLIENT
                       ? event_set_submit(set, &trust, envelope, sources->self->wall_ms, &result->id)

@@ -210,6 +210,47 @@ static void run_that_starts_at_once_writes_no_row(void **state)
     }
 }
 
+// The owner dies during the pause. The three causes from within it are skipped.
+static void pause_holds_what_was_accepted_before_it(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
+        struct trial trial = begin(kind, 3, (struct sim_job){.work = {"for=2000"}});
+        struct sim *sim = trial.sim;
+        cause_runs(&trial, BACKLOG_HEAD_COUNT + 40);
+        assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_pause(sim, "job")), SIM_PUT_ADDED);
+        sim_run(sim, SECONDS(5));
+        const size_t start_count = scenario_starts(sim, "job");
+        cause_runs(&trial, 3);
+        trial.count -= 3;
+        sim_run(sim, MINUTES(15));
+        struct sim_node *owner = scenario_owner(sim, "job");
+        sim_node_power_cut(owner);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "job"), start_count);
+        assert_int_equal(sim_client_put(sim, scenario_other(sim, owner), sim_job_resume(sim, "job")),
+                         SIM_PUT_ADDED);
+        sim_run(sim, MINUTES(4));
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
+}
+
+static void sender_is_refused_at_the_bound_and_all_accepted_events_run(void **state)
+{
+    (void)state;
+    struct trial trial = begin(EVENT, 1, (struct sim_job){.work = {"for=1000"}});
+    struct sim *sim = trial.sim;
+    size_t count = 0;
+    sim->nodes[0]->core->self.store_space.size_max_bytes = 32 * 1024;
+    while (sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", MINUTES(5))) == SIM_PUT_ADDED)
+        assert_true(++count < 200);
+    sim_run(sim, MINUTES(8));
+    assert_int_equal(scenario_starts(sim, "job"), count);
+    cause_runs(&trial, 1);
+    end(&trial);
+}
+
 static void retry_keeps_its_place(void **state)
 {
     (void)state;
@@ -436,6 +477,8 @@ int main(void)
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(retry_keeps_its_place),
+        cmocka_unit_test(pause_holds_what_was_accepted_before_it),
+        cmocka_unit_test(sender_is_refused_at_the_bound_and_all_accepted_events_run),
         cmocka_unit_test(finished_runs_leave_memory_and_are_not_repeated),
         cmocka_unit_test(run_that_waits_for_a_condition_keeps_its_place),
         cmocka_unit_test(backlog_survives_an_edit_while_its_node_is_offline),
