@@ -24,6 +24,7 @@ import chaos_rules
 import history
 import network
 import processes
+import released
 from chaos_network import FilteredNetwork
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
@@ -39,12 +40,13 @@ LOG_SAMPLE_COUNT = 20
 class Chaos:
     """One fleet and the evidence about it. Use as a context manager: leaving it removes the fleet."""
 
-    def __init__(self, load, node_count, nat_count=0, seed=1, profiles=("lan",)):
+    def __init__(self, load, node_count, nat_count=0, seed=1, profiles=("lan",), old_binary=None):
         self.load, self.node_count, self.rng = load, node_count, random.Random(seed)
         behind_nat = range(node_count - nat_count + 1, node_count + 1)
         self.fleet = Fleet("chaos", functools.partial(FilteredNetwork, behind_nat))
         self.workload = Workload(self.fleet, random.Random(seed))
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
+        self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
         self.faults, self.memory, self.crashes = [], [], []
         self.first_voters = ["n2", "n3", f"n{node_count}"]
         self.begin = self.end = None
@@ -67,7 +69,7 @@ class Chaos:
             self.fleet.node(name).agent_options = ["--profile", profile]
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
-            self.fleet.join(f"n{number}", first)
+            self.fleet.join(f"n{number}", first, binary=None if number % 2 else self.old_binary)
         for node in self.nodes:
             wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
         first.run("voters", "set", *self.first_voters)
@@ -197,6 +199,9 @@ def parse_options():
                         help="the nodes get these profiles in turn, like: lan lan wan lan metered (default: lan)")
     parser.add_argument("--faults", nargs="+", choices=list(chaos_faults.BY_NAME), default=list(chaos_faults.BY_NAME),
                         metavar="FAULT", help="only these: " + " ".join(chaos_faults.BY_NAME))
+    parser.add_argument("--mixed", nargs="?", const="1.0.0", metavar="VERSION|PROGRAM",
+                        help="every second node runs this release, built from the git history, or this program "
+                             "(default: 1.0.0); the memory rule applies to a new node")
     parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/busy or DIR/quiet")
     options = parser.parse_args()
     if not 0 <= options.nat <= options.nodes - 2:
@@ -225,9 +230,10 @@ def main():
         print(f"skipped: needs network namespaces and nftables: {missing}")
         return 77
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    old_binary = options.mixed and released.resolve(options.mixed)
     if not options.load:
         return run_default_fleets(options.seed)
-    with Chaos(options.load, options.nodes, options.nat, options.seed, options.profiles) as chaos:
+    with Chaos(options.load, options.nodes, options.nat, options.seed, options.profiles, old_binary) as chaos:
         chaos.start()
         chaos.run_faults(options.minutes * 60, options.faults)
         evidence = chaos.evidence()
@@ -236,7 +242,8 @@ def main():
                 json.dump(evidence, file)
             os.makedirs(options.keep, exist_ok=True)
             subprocess.run(["cp", "-aT", chaos.fleet.folder, os.path.join(options.keep, options.load)], check=False)
-    has_held = report(f"{options.load} fleet, seed {options.seed}", evidence)
+    mixture = f" mixed with {options.mixed}" if options.mixed else ""
+    has_held = report(f"{options.load} fleet{mixture}, seed {options.seed}", evidence)
     print("".join(f"  crash: {line}\n" for line in chaos.crashes), end="")
     return 0 if has_held and not chaos.crashes else 1
 
