@@ -1,7 +1,8 @@
 """The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
   bench.py [--rounds N] [--soak-minutes N] [PART]...
-  The header of tools/bench lists the parts.
+  The header of tools/bench lists the parts. KATYDID_BUILD selects another build folder than build/release, and
+  KATYDID_BINARY another program than the one in it.
 
 Each round measures katydid and the baseline back to back, so that both see the same background load. The table
 shows both medians, and the median of the per-round ratios. No result causes a failure."""
@@ -17,7 +18,7 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BUILD = os.path.join(ROOT, "build", "release")
+BUILD = os.path.abspath(os.environ.get("KATYDID_BUILD", os.path.join(ROOT, "build", "release")))
 os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
 sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
@@ -33,6 +34,7 @@ import membership  # noqa: E402
 import metered  # noqa: E402
 import processes  # noqa: E402
 import queries  # noqa: E402
+import regression  # noqa: E402
 import serf  # noqa: E402
 import scale  # noqa: E402
 import serving  # noqa: E402
@@ -290,72 +292,9 @@ def measure_memory(table, rounds):
 
 # ---- failover after kill -9 of an owner ----
 
-class Failover:
-    """Measures failover: three nodes run a few jobs every second, and the node that owns the most is killed."""
-
-    def __init__(self, agents):
-        self.first = agents.first_node("anna")
-        self.nodes = {"anna": self.first}
-        for name in ("bert", "cleo"):
-            self.nodes[name] = agents.join(name, self.first)
-        for i in range(6):
-            self.first.add(f"tick-{i}", "--every", "1s", "--", TRUE)
-
-    def states(self, node):
-        return {row["name"]: row["state"] for row in node.ask("members")["items"]}
-
-    def owned(self):
-        """Returns the owner of each job, once all nodes are alive and agree."""
-        views = [({row["name"]: row["owner"] for row in node.ask("jobs")}, set(self.states(node).values()))
-                 for node in self.nodes.values()]
-        owners, states = views[0]
-        agreed = all(view == views[0] for view in views) and states == {"alive"} and len(owners) == 6
-        return owners if agreed and all(owners.values()) else None
-
-    def runs_everywhere(self, owners):
-        """Checks that each job last ran on its owner. After a takeover, the old owner still runs what it had
-        claimed."""
-        newest = {}
-        for row in self.first.runs()[:100]:
-            if row["outcome"] == "ok":
-                newest.setdefault(row["job"], row["node"])
-        return newest == owners
-
-    def kill(self):
-        """Kills an owner. Returns the ms until a successor first starts a run, and until a survivor detects the
-        failure."""
-        owners = fleet.wait_until(self.owned, 40, "all three nodes are alive and agree")
-        fleet.wait_until(lambda: self.runs_everywhere(owners), 40, "every owner runs what it owns")
-        names = sorted(self.nodes)
-        victim = max(names, key=lambda name: sum(owner == name for owner in owners.values()))
-        jobs = {job for job, owner in owners.items() if owner == victim}
-        survivors = [self.nodes[name] for name in names if name != victim]
-        killed_ms = now_ms()
-        self.nodes[victim].kill()
-        known_ms = self.wait_known(survivors, victim)
-        start_ms = fleet.wait_until(lambda: self.first_start(survivors[0], victim, jobs, killed_ms), 30,
-                                    "a successor starts a run")
-        self.nodes[victim].start()
-        return start_ms - killed_ms, known_ms - killed_ms
-
-    def wait_known(self, survivors, victim):
-        deadline = time.monotonic() + 30
-        while time.monotonic() < deadline:
-            for node in survivors:
-                if self.states(node)[victim] == "dead":
-                    return now_ms()
-            time.sleep(0.01)
-        raise AssertionError(f"nobody noticed: {self.states(survivors[0])}")
-
-    def first_start(self, node, victim, jobs, killed_ms):
-        started = [history.ms_of(row["started"]) for row in node.runs(None, status=None)
-                   if row["job"] in jobs and row["node"] != victim and row["started"]]
-        return min((ms for ms in started if ms > killed_ms), default=None)
-
-
 def measure_successor(table, rounds):
     with tables.Agents() as agents:
-        succession = Failover(agents)
+        succession = failover.BusyFleet(agents)
         for _ in range(rounds):
             start_ms, known_ms = succession.kill()
             table.add("kill -9 of an owner to first start by another", start_ms, known_ms, "ms",
@@ -378,7 +317,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
-         "outbound": failover.measure_outbound, "drain": failover.measure_drain}
+         "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure}
 
 
 def main():
@@ -388,6 +327,7 @@ def main():
     parser.add_argument("--nodes", type=int, default=300, help="for fleet: the number of agents")
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
     parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
+    parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression: the baseline")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
     unknown = set(options.parts) - set(PARTS)
@@ -395,6 +335,7 @@ def main():
         parser.error(f"no such part: {' '.join(sorted(unknown))}")
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
+    parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     parts["history"] = functools.partial(PARTS["history"], run_count=options.runs)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)

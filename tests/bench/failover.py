@@ -28,6 +28,69 @@ def wait_all_alive(nodes):
         fleet.wait_until(lambda: node.status()["members"]["alive"] == len(nodes), 120, f"{node} sees all nodes")
 
 
+class BusyFleet:
+    """Measures failover: three nodes run a few jobs every second, and the node that owns the most is killed."""
+
+    def __init__(self, agents):
+        self.first = agents.first_node("anna")
+        self.nodes = {"anna": self.first}
+        for name in ("bert", "cleo"):
+            self.nodes[name] = agents.join(name, self.first)
+        for i in range(6):
+            self.first.add(f"tick-{i}", "--every", "1s", "--", "/bin/true")
+
+    def states(self, node):
+        return {row["name"]: row["state"] for row in node.ask("members")["items"]}
+
+    def owned(self):
+        """Returns the owner of each job, once all nodes are alive and agree."""
+        views = [({row["name"]: row["owner"] for row in node.ask("jobs")}, set(self.states(node).values()))
+                 for node in self.nodes.values()]
+        owners, states = views[0]
+        agreed = all(view == views[0] for view in views) and states == {"alive"} and len(owners) == 6
+        return owners if agreed and all(owners.values()) else None
+
+    def runs_everywhere(self, owners):
+        """Checks that each job last ran on its owner. After a takeover, the old owner still runs what it had
+        claimed."""
+        newest = {}
+        for row in self.first.runs()[:100]:
+            if row["outcome"] == "ok":
+                newest.setdefault(row["job"], row["node"])
+        return newest == owners
+
+    def kill(self):
+        """Kills an owner. Returns the ms until a successor first starts a run, and until a survivor detects the
+        failure."""
+        owners = fleet.wait_until(self.owned, 40, "all three nodes are alive and agree")
+        fleet.wait_until(lambda: self.runs_everywhere(owners), 40, "every owner runs what it owns")
+        names = sorted(self.nodes)
+        victim = max(names, key=lambda name: sum(owner == name for owner in owners.values()))
+        jobs = {job for job, owner in owners.items() if owner == victim}
+        survivors = [self.nodes[name] for name in names if name != victim]
+        killed_ms = round(time.time() * 1000)
+        self.nodes[victim].kill()
+        known_ms = self.wait_known(survivors, victim)
+        start_ms = fleet.wait_until(lambda: self.first_start(survivors[0], victim, jobs, killed_ms), 30,
+                                    "a successor starts a run")
+        self.nodes[victim].start()
+        return start_ms - killed_ms, known_ms - killed_ms
+
+    def wait_known(self, survivors, victim):
+        deadline = time.monotonic() + 30
+        while time.monotonic() < deadline:
+            for node in survivors:
+                if self.states(node)[victim] == "dead":
+                    return round(time.time() * 1000)
+            time.sleep(0.01)
+        raise AssertionError(f"nobody noticed: {self.states(survivors[0])}")
+
+    def first_start(self, node, victim, jobs, killed_ms):
+        started = [history.ms_of(row["started"]) for row in node.runs(None, status=None)
+                   if row["job"] in jobs and row["node"] != victim and row["started"]]
+        return min((ms for ms in started if ms > killed_ms), default=None)
+
+
 class QuietFleet:
     """Five idle nodes, the second of which is killed in each round. A firewall may make the last outbound-only."""
 

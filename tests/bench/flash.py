@@ -53,8 +53,8 @@ class Disk:
 class PacedFleet:
     """Three nodes that all store one run every `gap_seconds`."""
 
-    def __init__(self, gap_seconds, stack):
-        agents = stack.enter_context(tables.Agents())
+    def __init__(self, gap_seconds, stack, binary=None):
+        agents = stack.enter_context(tables.Agents(binary=binary))
         self.gap_seconds, self.run_count = gap_seconds, WINDOW_SECONDS // gap_seconds
         self.spare, *self.disks = [Disk(agents.path(f"disk{i}"), stack) for i in range(NODE_COUNT + 1)]
         for i, disk in enumerate(self.disks):
@@ -89,9 +89,16 @@ def store_cost_kb(disk, stored_count):
         return (write(stored_count, STORE_RUN_COUNT, 1) - before) / STORE_RUN_COUNT
 
 
-def measure(table, rounds):
-    if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
+def can_run(table):
+    """Returns True if loop devices are available. Otherwise adds a remark."""
+    is_possible = os.geteuid() == 0 and os.path.exists("/dev/loop-control")
+    if not is_possible:
         table.remark("flash: skipped, because it needs root and loop devices")
+    return is_possible
+
+
+def measure(table, rounds):
+    if not can_run(table):
         return
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as pool:
         fleets = [PacedFleet(gap_seconds, stack) for gap_seconds in (3, 60)]

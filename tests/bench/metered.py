@@ -75,13 +75,19 @@ def start_serf(network):
     return meter(network, addresses[-1], pids[-1:])
 
 
-def add_round(table, meters):
+def read_round(meters):
+    """Waits for one round. Returns the MB a day and the wake-ups a second, each by the name of the meter."""
     before = {name: read() for name, read in meters.items()}
     time.sleep(ROUND_SECONDS)
     daily_mb, wakeups = {}, {}
     for name, read in meters.items():
         size, count, seconds = (now - then for now, then in zip(read(), before[name]))
         daily_mb[name], wakeups[name] = size / seconds * 86400 / 1e6, count / seconds
+    return daily_mb, wakeups
+
+
+def add_round(table, meters):
+    daily_mb, wakeups = read_round(meters)
     for name, profiles in FLEETS.items():
         table.add(f"idle traffic a day, {name} (bare: a probe a minute)", daily_mb[name], daily_mb["floor"], "MB",
                   "<= 3" if "metered" in profiles else "")

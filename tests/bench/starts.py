@@ -58,10 +58,10 @@ def observe(pids, path, count):
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
 
 
-def run_ours(mark, count, gap_ms=0):
+def run_ours(mark, count, gap_ms=0, binary=None):
     agents = fleet.Fleet("starts")
     try:
-        node, path = agents.first_node(), agents.path("marks")
+        node, path = agents.first_node(binary=binary), agents.path("marks")
         jobs = {f"tick-{i}": {"every": {"period": "1s", "anchor": history.text_of(ANCHOR_MS + i * gap_ms)},
                               "run": [mark, path]} for i in range(count)}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))

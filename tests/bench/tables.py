@@ -17,11 +17,12 @@ REST_SECONDS = 22  # an agent releases memory 5 s and 20 s after its last write
 class Agents:
     """Context manager that provides a fleet for one benchmark."""
 
-    def __init__(self, network_kind=network.Loopback):
-        self.network_kind = network_kind
+    def __init__(self, network_kind=network.Loopback, binary=None):
+        self.network_kind, self.binary = network_kind, binary
 
     def __enter__(self):
         self.fleet = fleet.Fleet("bench", self.network_kind)
+        self.fleet.binary = self.binary
         return self.fleet
 
     def __exit__(self, kind, *_):

@@ -90,7 +90,7 @@ def report(test, what, value, unit="", goal=""):
 class Node:
     def __init__(self, fleet, name, index):
         self.agent_options = []  # for every start of the agent
-        self.binary = None  # the program of this host, if not BINARY
+        self.binary = fleet.binary  # the program of this host, if not BINARY
         self.fleet, self.name, self.index = fleet, name, index
         self.address, self.prefix = fleet.network.add(index)
         self.listen = self.address
@@ -277,6 +277,7 @@ class Fleet:
         self.name = name
         self.folder = tempfile.mkdtemp(prefix=f"katydid-real-{os.getpid()}-")
         os.chmod(self.folder, 0o711)
+        self.binary = None  # the program of new nodes, if not BINARY
         self.network = network_kind()
         self.keys = os.path.join(self.folder, "keys")
         self.nodes = {}
@@ -301,7 +302,7 @@ class Fleet:
     def first_node(self, name="one", binary=None):
         """Creates a single-node fleet, starts its agent and returns the node."""
         node = self.node(name)
-        node.binary = binary
+        node.binary = binary or self.binary
         node.init()
         node.start()
         return node
@@ -309,7 +310,7 @@ class Fleet:
     def join(self, name, through, *options, start=True, binary=None):
         """Adds a node using an invite token from the node `through`, and returns the new node."""
         node = self.node(name)
-        node.binary = binary
+        node.binary = binary or self.binary
         token = through.run("invite", *options).stdout
         node.run("join", "-", "--name", name, stdin=token)
         if start:

@@ -1,0 +1,80 @@
+"""Compares this build with an earlier one, which takes the column of the baseline. Timings alternate between the two.
+Bytes and wake-ups are counted in fleets that run at the same time, which needs root."""
+import concurrent.futures
+import contextlib
+import os
+import statistics
+import time
+
+import failover
+import flash
+import fleet
+import metered
+import released
+import starts
+import tables
+import traffic
+
+AT_MOST, AT_LEAST = "<= 1.1", ">= 0.91"
+KILL_COUNT = 3  # per round, because the time to detect a death depends on the phase of the probes
+COUNTED_ROUNDS_MAX = 2  # these rounds take minutes, and vary little
+
+
+def alternate(number, pair, measure_one):
+    """Returns the result for each of the pair. Which is measured first depends on `number`."""
+    return failover.in_turn(number, *map(measure_one, failover.in_turn(number, *pair)))
+
+
+def compare_starts(table, rounds, binaries, mark):
+    for number in range(rounds):
+        paced = alternate(number, binaries, lambda binary: starts.run_ours(mark, 200, gap_ms=5, binary=binary))
+        table.add("start delay p50, 200 starts a second", *(starts.late_ms(result, 50) for result in paced), "ms", AT_MOST)
+        table.add("  p99 of that delay", *(starts.late_ms(result, 99) for result in paced), "ms")
+        table.add("  CPU of such a run", *(result.cpu_us for result in paced), "us")
+        bursts = alternate(number, binaries, lambda binary: starts.run_ours(mark, 500, binary=binary))
+        table.add("start rate, bursts of 500", *(starts.burst_rate(result, 500) for result in bursts), "/s", AT_LEAST)
+        if any(result.missing for result in paced + bursts):
+            table.remark("regression: runs were missed, so start delay and start rate are unreliable; is the machine busy?")
+
+
+def compare_failover(table, rounds, binaries):
+    with contextlib.ExitStack() as stack:
+        fleets = [failover.BusyFleet(stack.enter_context(tables.Agents(binary=binary))) for binary in binaries]
+        for number in range(rounds):
+            took_ms = [alternate(number + kill, fleets, lambda busy: busy.kill()[0]) for kill in range(KILL_COUNT)]
+            table.add("failover after kill -9", *map(statistics.mean, zip(*took_ms)), "ms", AT_MOST)
+
+
+def compare_flash(table, rounds, binaries):
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        pairs = {gap: [flash.PacedFleet(gap, stack, binary) for binary in binaries] for gap in (3, 60)}
+        time.sleep(flash.SETTLE_SECONDS)
+        for _ in range(rounds):
+            costs = {gap: pool.map(flash.PacedFleet.cost_kb, pair) for gap, pair in pairs.items()}
+            for gap, pair in costs.items():
+                table.add(f"flash writes per run and node, {gap} s apart", *pair, "kB", AT_MOST)
+
+
+def compare_idle(table, rounds, binaries):
+    names = ("metered", "metered among lan", "lan")
+    with contextlib.ExitStack() as stack:
+        meters = {(name, side): metered.start_fleet(stack.enter_context(tables.Agents(traffic.CountedNetwork, binary)),
+                                                    metered.FLEETS[name])
+                  for name in names for side, binary in enumerate(binaries)}
+        time.sleep(metered.SETTLE_SECONDS)
+        for _ in range(rounds):
+            daily_mb, wakeups = metered.read_round(meters)
+            for name in names:
+                table.add(f"idle traffic a day, {name}", daily_mb[name, 0], daily_mb[name, 1], "MB", AT_MOST)
+                table.add(f"idle wake-ups a second, {name}", wakeups[name, 0], wakeups[name, 1], "", AT_MOST)
+
+
+def measure(table, rounds, build, against):
+    binaries = (fleet.BINARY, released.resolve(against, is_optimized=True))
+    table.remark(f"regression: the baseline is {against}")
+    compare_starts(table, rounds, binaries, os.path.join(build, "tests", "bench", "bench_mark"))
+    compare_failover(table, rounds, binaries)
+    if flash.can_run(table):
+        compare_flash(table, min(rounds, COUNTED_ROUNDS_MAX), binaries)
+    if traffic.can_run(table, "regression of traffic and wake-ups"):
+        compare_idle(table, min(rounds, COUNTED_ROUNDS_MAX), binaries)
