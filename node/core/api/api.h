@@ -174,6 +174,10 @@ struct api_row_texts {
 };
 // Builds the history row for one due time of a sorted history.
 struct control_run api_run_row(struct api *api, const struct history_item *due, struct api_row_texts *texts);
+// Returns the row's deciding attempt if `name` is "" or its node. Otherwise returns the last attempt on that
+// node, or NULL.
+const struct history_run *api_run_on_node(const struct api *api, const struct history_item *row,
+                                          const char *name);
 // Returns true if the run or one of its tasks passes the client's filters by node and by failure.
 bool api_run_is_selected(struct api *api, const struct answer *answer, const struct history_item *run);
 // Sends the row of `due`, which is `run` itself or one of its tasks.

@@ -80,7 +80,7 @@ static bool may_have_output(const struct api *api, const struct answer *answer,
 static bool is_chosen(struct api *api, const struct answer *answer, const struct history_item *due)
 {
     for (const struct history_item *row = due; !due->is_task && row <= due + due->task_count; row++) {
-        const struct history_run *run = history_deciding_run(row);
+        const struct history_run *run = api_run_on_node(api, row, due->task_count ? "" : answer->node);
         if (run && ((row->is_task && run->attempt > 1) || may_have_output(api, answer, row, run)))
             return api_run_is_selected(api, answer, due);
     }
@@ -215,7 +215,7 @@ bool api_logs_accept(struct api *api, struct answer *answer, const struct histor
     answer->page = NULL;
     answer->next_ms = 0;
     answer->reaches_end = false;
-    show_run(api, answer, due, history_deciding_run(due));
+    show_run(api, answer, due, api_run_on_node(api, due, answer->node));
     history_page_free(page);
     return true;
 }
@@ -227,7 +227,7 @@ static void search_done(struct api *api, struct answer *answer)
     const struct history_item *due =
         answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);
     if (due) {
-        show_run(api, answer, due, run ? run : history_deciding_run(due));
+        show_run(api, answer, due, run ? run : api_run_on_node(api, due, answer->node));
     } else if (answer->is_own_only) {
         answer_close(api->answers, answer, 4,
                      "this node is a worker and has no such run; ask a peer from `katydid members`");

@@ -306,14 +306,24 @@ void api_reply_due(struct api *api, const struct answer *answer, const struct hi
     reply_row(api, answer, &row);
 }
 
+const struct history_run *api_run_on_node(const struct api *api, const struct history_item *row,
+                                          const char *name)
+{
+    const struct history_run *deciding = history_deciding_run(row), *last = NULL;
+    if (!deciding || !name[0] || strcmp(fleet_node_name(api->fleet, &deciding->executor), name) == 0)
+        return deciding;
+    for (const struct history_run *run = row->runs; run < row->runs + row->run_count; run++)
+        if (history_may_have_executed(row, run) && (!last || run->attempt > last->attempt) &&
+            strcmp(fleet_node_name(api->fleet, &run->executor), name) == 0)
+            last = run;
+    return last;
+}
+
 // Returns true if the row was assigned to the node of this name, in any attempt.
 static bool is_on_node(const struct api *api, const struct history_item *row, const char *name)
 {
-    bool is_there = strcmp(fleet_node_name(api->fleet, &row->key.target), name) == 0;
-    for (const struct history_run *run = row->runs; run && run < row->runs + row->run_count; run++)
-        is_there |= (run == history_deciding_run(row) || history_may_have_executed(row, run)) &&
-                    strcmp(fleet_node_name(api->fleet, &run->executor), name) == 0;
-    return is_there;
+    return strcmp(fleet_node_name(api->fleet, &row->key.target), name) == 0 ||
+           api_run_on_node(api, row, name);
 }
 
 static bool is_task_selected(const struct api *api, const struct answer *answer,
@@ -357,8 +367,17 @@ void api_reply_tasks(struct api *api, const struct answer *answer, const struct 
             tasks[count++] = (struct named_task){fleet_node_name(api->fleet, &task->key.target), task};
     if (fanout->is_derived) // the tasks of a run on every node have no order of their own
         qsort(tasks, count, sizeof *tasks, by_node);
-    for (size_t i = 0; i < count; i++)
-        api_reply_due(api, answer, tasks[i].row, fanout);
+    for (size_t i = 0; i < count; i++) {
+        struct history_item task = *tasks[i].row;
+        const struct history_run *run =
+            answer->kind == CONTROL_LOGS ? api_run_on_node(api, &task, answer->node) : NULL;
+        if (run &&
+            run != history_deciding_run(&task)) { // the client asks for the output of the attempt in the row
+            task.runs += run - task.runs;
+            task.run_count = 1;
+        }
+        api_reply_due(api, answer, &task, fanout);
+    }
 }
 
 // Sends every attempt of a due time that ran more than once. Later attempts are marked as duplicates of the

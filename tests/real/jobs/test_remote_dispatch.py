@@ -29,9 +29,16 @@ class RemoteDispatch(three_nodes.ThreeNodeCase):
     def check_retried(self):
         mark = self.mark("tries")
         self.nodes[0].add("tries", *LATER, "--retry", "2", "--retry-delay", "100ms", "--retry-on", "other",
-                          "--shell", f"{mark.line}; test $KATYDID_ATTEMPT = 3")
+                          "--shell", f"{mark.line}; echo $KATYDID_NODE; test $KATYDID_ATTEMPT = 3")
         self.nodes[0].run("run", "tries", "--wait")
         self.assertEqual(sorted(node for _, _, node, _ in mark.starts()), list(three_nodes.NAMES))
+        self.nodes[0].add("shards", *LATER, "--shards", "2", "--retry", "1", "--retry-delay", "100ms", "--retry-on", "other",
+                          "--shell", f"echo $KATYDID_NODE | tee -a {self.fleet.path('shards')}; test $KATYDID_ATTEMPT = 2")
+        self.nodes[0].run("run", "shards", "--wait")
+        with open(self.fleet.path("shards"), encoding="ascii") as file:
+            for job, names in ("tries", three_nodes.NAMES), ("shards", set(file.read().split())):
+                for name in names:
+                    self.assertEqual(set(self.nodes[0].run("logs", job, "--node", name).stdout.split()), {name})
 
     def check_busy_owner(self):
         owner, hog, gate = self.owner_of("where"), self.mark("hog"), self.fleet.path("gate")
