@@ -245,7 +245,10 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
         start_time_is_expired(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
-    if (recovery_is_cancelled(schedule, job, due, plan->since_ms))
+    // A node that crashed dates the loss of its attempt by its return, which may be after the cancellation
+    const int64_t began_ms = MAX_OF(due->key.due_ms, attempts_first_claimed_ms(due));
+    if (recovery_is_cancelled(schedule, job, due,
+                              began_ms ? MIN_OF(began_ms, plan->since_ms) : plan->since_ms))
         return LEDGER_CANCELLED;
     if (plan->is_quarantined)
         return LEDGER_LOST;
