@@ -44,12 +44,12 @@ void triggers_scan_boot(struct schedule *schedule, struct job *job)
     job->events.awaits_boot = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
-        const struct backlog_row row = {.kind = BACKLOG_BOOT,
-                                        .key = cause_key(schedule->sources, job, i, &cause),
-                                        .stamp = stamp_of_wall_ms(ready_ms),
-                                        .expires_ms =
-                                            ready_ms + (int64_t)trigger->delay_ms + CAUSE_BOOT_MS - 1,
-                                        .expired = REASON_CONST(BOOT_EXPIRED)};
+        const struct backlog_row row = {
+            .kind = BACKLOG_BOOT,
+            .key = cause_key(schedule->sources, job, i, &cause),
+            .stamp = stamp_of_wall_ms(boot_due_ms(self->wall_ms, self->boottime_ns, 0)),
+            .expires_ms = ready_ms + (int64_t)trigger->delay_ms + CAUSE_BOOT_MS - 1,
+            .expired = REASON_CONST(BOOT_EXPIRED)};
         if (trigger->kind != DEFINITION_BOOT || attempts_is_handled(&job->attempts, &row.key) ||
             cause_ran_before_edit(job, &row.key))
             continue;
