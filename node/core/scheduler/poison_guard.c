@@ -72,6 +72,8 @@ bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct 
     if (schedule_is_admitted(job, pending) || pending->key.trigger == OCCURRENCE_RUN_REQUEST ||
         attempts_is_backfill(&pending->key) || !is_suspect(schedule, job, &evidence))
         return false;
+    if (pending->progress.caused_ms && !pending->entry && !schedule_is_unblocked(schedule, job, pending))
+        return false; // a run ahead of it may still succeed, which lifts the guard
     const char *node = fleet_node_name(schedule->fleet, &evidence.ids[0]);
     const struct reason reason =
         node_id_equal(&evidence.ids[0], &evidence.ids[1])
