@@ -284,6 +284,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_ENDED_ACK:
     case FRAME_SAVED:
     case FRAME_FILE_SETTLED:
+    case FRAME_FILE_CANCEL:
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
     case FRAME_VOTES:

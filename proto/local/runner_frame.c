@@ -194,6 +194,11 @@ static void offset(struct wire *wire, struct frame *frame)
         frame->start.zone_shift_ms = (int32_t)shift_ms;
 }
 
+static void due(struct wire *wire, struct frame *frame)
+{
+    wall(wire, &frame->start.due_ms);
+}
+
 static void batch(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->batch, 1);
@@ -252,6 +257,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_PREFLIGHT] = {preflight, reason},
     [FRAME_BALLOT] = {run, data},
     [FRAME_VOTES] = {data},
+    [FRAME_FILE_CANCEL] = {due, data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

@@ -70,7 +70,9 @@ enum frame_kind {
     // The runner asks for votes on the ballot in `data` (proto/record/ballot.h), and then denies the START of
     // `run` with FRAME_RULE_PENDING.
     FRAME_BALLOT,
-    FRAME_VOTES, // the network process's answer, which it sends before it repeats the START
+    FRAME_VOTES,       // the network process's answer, which it sends before it repeats the START
+    FRAME_FILE_CANCEL, // cancels the files and lines of the job named in `data` that were seen by
+                       // `start.due_ms`
     FRAME_KIND_COUNT,
 };
 
@@ -94,7 +96,7 @@ enum frame_batch { // how far the run for a batch of changed files has come, as 
     FRAME_BATCH_STARTED, // an attempt is running, or was lost with the agent
     FRAME_BATCH_ENDED,
     FRAME_BATCH_KEPT,      // settled without a success, and kept for `katydid retry`
-    FRAME_BATCH_CANCELLED, // stands for all waiting lines of the stream whose definition is named
+    FRAME_BATCH_CANCELLED, // covered by a FRAME_FILE_CANCEL; its run is to be stopped or recorded
 };
 
 // A node's joining, leaving or death, as observed by the node that schedules the job.

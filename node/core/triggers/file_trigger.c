@@ -10,6 +10,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
@@ -87,11 +88,27 @@ static void list_batch(struct schedule *schedule, struct job *job, const struct 
         event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
 }
 
+static void cancel_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
+{
+    const struct attempts_key key =
+        cause_key(schedule->sources, job, frame->start.trigger, &frame->start.cause_record);
+    const struct attempts_row *due = find_run(job, &key.cause);
+    const struct attempt *open = due ? attempts_open_attempt(due) : NULL;
+    if (!due) {
+        schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
+    } else if (open) {
+        const struct run_id run = open->run;
+        runs_cancel(schedule->runs, job->name, &run);
+        schedule_cancel(schedule, job, &run);
+    }
+    schedule_settle_files(schedule, &key.cause, true, false);
+}
+
 static void handle_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
 {
     const struct hash *token = &frame->start.cause_record;
     const struct attempts_row *due = find_run(job, token);
-    if (!schedule_can_claim(schedule, job) || job->suspension || (due && is_in_progress(schedule, job, due)))
+    if (job->suspension || (due && is_in_progress(schedule, job, due)))
         return;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     if (due || frame->batch != FRAME_BATCH_WAITING)
@@ -105,10 +122,16 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 {
     for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        if (job->row && job->spec.has_event_trigger &&
+        const bool is_match =
+            job->row && job->spec.has_event_trigger &&
             hash_equal(&job->spec.definition_id, &frame->start.definition) &&
             (cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE ||
-             is_of_stream(schedule, job, frame)))
+             is_of_stream(schedule, job, frame));
+        if (!is_match || !schedule_can_claim(schedule, job))
+            continue;
+        if (frame->batch == FRAME_BATCH_CANCELLED)
+            cancel_batch(schedule, job, frame);
+        else
             handle_batch(schedule, job, frame);
     }
 }

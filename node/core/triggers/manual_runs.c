@@ -13,6 +13,7 @@
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/table_sync.h"
 #include "node/core/triggers/backfill.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -215,9 +216,12 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
 
 // --- cancellations ---
 
+// Returns true if the cancellation seems to have come straight from its operator, and not after an outage.
 static bool is_fresh(const struct schedule *schedule, const struct run_request *request)
 {
-    return schedule->self->wall_ms <= stamp_wall_ms(request->stamp) + FRESH_MS;
+    const int64_t at_ms = stamp_wall_ms(request->stamp);
+    return schedule->self->wall_ms <= at_ms + FRESH_MS &&
+           !sync_may_concern(schedule->net, at_ms, schedule->self->now_ms);
 }
 
 // Returns true if the run was due before the cancellation.
@@ -238,7 +242,8 @@ static void cancel_run(struct schedule *schedule, const char *name, struct job *
         schedule_cancel(schedule, job, run);
 }
 
-// Stops the claimed runs that the cancellation covers. Admission applies it to the backlog.
+// Stops the claimed runs that the cancellation covers. Admission applies it to the backlog, and the runner to
+// the files and lines that wait there.
 static void cancel(struct schedule *schedule, const char *name, struct job *job,
                    const struct run_request *request)
 {
@@ -265,11 +270,10 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
         cancel_run(schedule, name, job, NULL);
     for (size_t i = 0; has_later && i < count; i++)
         cancel_run(schedule, name, job, &covered[i]);
-    if (job && job->row && is_fresh(schedule, request) &&
-        definition_find_stream(jobs_definition(schedule->jobs, job)))
-        outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_SETTLED,
-                                                              .cause = job->spec.definition_id,
-                                                              .batch = FRAME_BATCH_CANCELLED});
+    if (job && job->spec.has_event_trigger)
+        outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_FILE_CANCEL,
+                                                              .start.due_ms = stamp_wall_ms(request->stamp),
+                                                              .data = bytes_of_text(name)});
 }
 
 void manual_runs_execute(struct schedule *schedule, const struct table_run_request *row)

@@ -163,14 +163,19 @@ static void on_output_saved(struct runner *runner, const struct frame *frame)
 
 static void on_file_settled(struct runner *runner, const struct frame *frame)
 {
-    if (frame->batch == FRAME_BATCH_CANCELLED)
-        streams_cancel(&runner->streams, &frame->cause);
-    else if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
+    if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
         watchers_keep(&runner->watchers, &frame->cause);
     else
         watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
     streams_settle(&runner->streams, &frame->cause, frame->ok, clock_now_ms());
     watchers_settle_dropped(&runner->watchers, &frame->cause);
+}
+
+static void on_file_cancel(struct runner *runner, const struct frame *frame)
+{
+    const int64_t until_ms = MIN_OF(frame->start.due_ms, clock_wall_ms());
+    watchers_cancel(&runner->watchers, frame->data, until_ms);
+    streams_cancel(&runner->streams, frame->data, until_ms);
 }
 
 static void on_zone_request(struct runner *runner, const struct frame *frame)
@@ -215,6 +220,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_SAVED] = on_output_saved,
     [FRAME_PREFLIGHT] = on_preflight,
     [FRAME_FILE_SETTLED] = on_file_settled,
+    [FRAME_FILE_CANCEL] = on_file_cancel,
 };
 
 uint64_t runner_check_gap(struct runner *runner)

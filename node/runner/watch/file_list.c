@@ -17,7 +17,7 @@ void file_list_deinit(struct file_list *list)
 void file_list_append(struct file_list *list, const char *name, uint64_t fingerprint, uint8_t kind)
 {
     *APPEND(list->items, list->count, list->capacity) =
-        (struct file_entry){base_copy_text(name), fingerprint, kind};
+        (struct file_entry){base_copy_text(name), fingerprint, kind, 0};
 }
 
 static int compare_with_name(const void *element, const void *key)

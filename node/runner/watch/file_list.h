@@ -14,6 +14,7 @@ struct file_entry {
     char *name;           // owned by the list; "" stands for the watched path itself
     uint64_t fingerprint; // changes whenever the file does (directory_snapshot.h); 0 if the file is absent
     uint8_t kind;         // one bit of enum definition_file_change, or 0 for no change
+    int64_t seen_ms; // in a watch_state: Unix time by which its latest change had been reported; not encoded
 };
 
 struct file_list {

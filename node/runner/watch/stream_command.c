@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/wait.h>
@@ -13,6 +14,7 @@
 #include "node/os/process_log.h"
 #include "node/runner/exec/output_forwarder.h"
 #include "proto/base/backoff.h"
+#include "proto/base/sorted_array.h"
 
 enum {
     START_MS = 10 * 1000, // a command that has not reached exec after this long is killed
@@ -71,6 +73,12 @@ static void end_line(struct stream_command *command, struct stream_command_pipe 
         buffer_add(&command->lines, line.data, line.size);
         buffer_add_u8(&command->lines, '\n');
         command->line_count++;
+        const int64_t wall_ms = clock_wall_ms();
+        if (!command->burst_count || command->bursts[command->burst_count - 1].wall_ms != wall_ms)
+            *APPEND(command->bursts, command->burst_count, command->burst_capacity) =
+                (struct stream_command_burst){wall_ms, 0};
+        command->bursts[command->burst_count - 1].line_count++;
+        command->dated_count++;
     }
     buffer_clear(&from->partial);
 }
@@ -165,6 +173,11 @@ void stream_command_read(struct stream_command *command)
         finish(command);
 }
 
+int64_t stream_command_read_ms(const struct stream_command *command)
+{
+    return command->dated_count == command->line_count ? command->bursts[0].wall_ms : 0;
+}
+
 void stream_command_pop(struct stream_command *command, struct buffer *out)
 {
     const uint8_t *end = memchr(command->lines.data, '\n', command->lines.size);
@@ -172,6 +185,11 @@ void stream_command_pop(struct stream_command *command, struct buffer *out)
     const size_t size = (size_t)(end - command->lines.data);
     buffer_add(out, command->lines.data, size);
     buffer_drop_front(&command->lines, size + 1);
+    if (command->dated_count == command->line_count) {
+        command->dated_count--;
+        if (!--command->bursts[0].line_count)
+            SORTED_REMOVE(command->bursts, command->burst_count, 0);
+    }
     if (!--command->line_count)
         buffer_deinit(&command->lines);
 }
@@ -180,7 +198,7 @@ void stream_command_discard(struct stream_command *command)
 {
     do {
         command->lost_count += command->line_count;
-        command->line_count = 0;
+        command->burst_count = command->dated_count = command->line_count = 0;
         buffer_deinit(&command->lines);
         stream_command_read(command);
     } while (command->line_count);
@@ -304,6 +322,7 @@ void stream_command_deinit(struct stream_command *command)
     close_pipe(command, &command->errors);
     masker_free(command->masker);
     masker_deinit_stream(&command->masked);
+    free(command->bursts);
     buffer_deinit(&command->output.partial);
     buffer_deinit(&command->errors.partial);
     buffer_deinit(&command->lines);

@@ -21,6 +21,11 @@ struct stream_command_pipe {
     struct buffer partial; // owned; the unfinished line, cut off once it is too long
 };
 
+struct stream_command_burst { // waiting lines that were read in the same millisecond
+    int64_t wall_ms;
+    uint32_t line_count;
+};
+
 struct stream_command {
     const char *job;                  // borrowed; the name for the log
     int ready;                        // borrowed; the epoll descriptor that watches the pipes
@@ -43,6 +48,9 @@ struct stream_command {
 
     struct buffer lines; // owned; the complete lines, each with its newline
     uint32_t line_count;
+    struct stream_command_burst *bursts; // owned; oldest first
+    size_t burst_count, burst_capacity;
+    uint32_t dated_count;                // lines in `bursts`: all but those from before a hot upgrade
     uint32_t too_long_count, lost_count; // dropped lines; the caller resets these counts
 };
 
@@ -61,6 +69,8 @@ void stream_command_stop(struct stream_command *command);
 bool stream_command_reap(struct stream_command *command, pid_t pid);
 void stream_command_read(struct stream_command *command);                  // never blocks
 void stream_command_tick(struct stream_command *command, uint64_t now_ms); // call once a second
+// Returns the Unix time at which the oldest line was read, or 0 if that is unknown. There must be a line.
+int64_t stream_command_read_ms(const struct stream_command *command);
 // Moves the oldest line, without its newline, into `out`. There must be one.
 void stream_command_pop(struct stream_command *command, struct buffer *out);
 // Counts the waiting lines as lost, including those that are still in the pipe.

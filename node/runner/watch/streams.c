@@ -163,7 +163,9 @@ static void offer(struct streams *streams, const struct streams_item *item, cons
 {
     struct frame frame = frame_of(item, FRAME_FILE_CHANGED);
     frame.start.cause_record = line->token;
-    frame.batch = line->has_started ? FRAME_BATCH_STARTED : FRAME_BATCH_WAITING;
+    frame.batch = line->is_cancelled  ? FRAME_BATCH_CANCELLED
+                  : line->has_started ? FRAME_BATCH_STARTED
+                                      : FRAME_BATCH_WAITING;
     snprintf(frame.file_change, sizeof frame.file_change, "line");
     child_send(streams->child, &frame);
 }
@@ -184,7 +186,8 @@ void streams_advance(struct streams *streams, uint64_t now_ms)
         }
         item->offer_ms = item->return_count = 0;
         struct streams_line *line = APPEND(item->open, item->open_count, item->open_capacity);
-        *line = (struct streams_line){.wall_ms = clock_wall_ms()};
+        *line = (struct streams_line){.wall_ms = clock_wall_ms(),
+                                      .read_ms = stream_command_read_ms(&item->command)};
         clock_entropy(line->token.b, sizeof line->token.b);
         stream_command_pop(&item->command, &line->text);
         offer(streams, item, line);
@@ -230,11 +233,17 @@ void streams_settle(struct streams *streams, const struct hash *token, bool is_h
     }
 }
 
-void streams_cancel(struct streams *streams, const struct hash *definition)
+void streams_cancel(struct streams *streams, struct bytes job, int64_t until_ms)
 {
     for (size_t i = 0; i < streams->count; i++) {
         struct streams_item *item = streams->items[i];
-        for (; hash_equal(&item->definition, definition) && item->command.line_count;
+        if (bytes_compare(bytes_of_text(item->job), job) != 0)
+            continue;
+        for (size_t k = 0; k < item->open_count && item->open[k].read_ms <= until_ms; k++) {
+            item->open[k].is_cancelled = true;
+            offer(streams, item, &item->open[k]);
+        }
+        for (; item->command.line_count && stream_command_read_ms(&item->command) <= until_ms;
              item->cancelled_count++) {
             CLEANUP(buffer_deinit) struct buffer line = {0};
             stream_command_pop(&item->command, &line);

@@ -33,7 +33,8 @@ struct streams_line {
     struct hash token;
     struct buffer text; // owned
     int64_t wall_ms;    // when the line was first offered
-    bool has_started;
+    int64_t read_ms;    // Unix time, or 0 for a line from before a hot upgrade
+    bool has_started, is_cancelled;
 };
 
 struct streams_item { // the stream of one job
@@ -104,7 +105,8 @@ bool streams_reap(struct streams *streams, pid_t pid);
 bool streams_has(const struct streams *streams, pid_t pid);
 bool streams_is_live(const struct streams *streams, const struct run_id *id);
 
-// Discards the lines that wait behind those on offer, and has their number recorded.
-void streams_cancel(struct streams *streams, const struct hash *definition);
+// Cancels the job's lines that were read by the Unix time `until_ms`. Those on offer get a record each, and
+// the others are counted in one.
+void streams_cancel(struct streams *streams, struct bytes job, int64_t until_ms);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/os/clock.h"
@@ -213,7 +214,12 @@ void watch_state_compact_if_large(struct watch_state *state)
 
 int watch_state_open(struct watch_state *state, int directory, const char *name)
 {
+    struct stat status = {0};
+    (void)fstatat(directory, name, &status, 0);
     int r = append_log_open(&state->log, directory, name, apply, state);
+    for (size_t i = 0; i < state->files.count; i++)
+        state->files.items[i].seen_ms =
+            (int64_t)status.st_mtim.tv_sec * 1000 + status.st_mtim.tv_nsec / 1000000;
     for (size_t i = 0; i < state->batch_count; i++)
         state->batches[i].is_inherited = state->batches[i].is_durable = true;
     plan_compaction(state, drop_absent(state));
@@ -294,7 +300,10 @@ int watch_state_add(struct watch_state *state, const struct file_list *changes, 
         previous = before;
         file_list_encode_entry(&change, &entry);
     }
-    return changes->count ? commit(state, &entry) : 0;
+    const int r = changes->count ? commit(state, &entry) : 0;
+    for (size_t i = 0; r == 0 && i < changes->count; i++)
+        file_list_get(&state->files, changes->items[i].name)->seen_ms = clock_wall_ms();
+    return r;
 }
 
 void watch_state_encode_known(const struct watch_state *state, struct buffer *out)
@@ -324,15 +333,47 @@ static size_t first_index(const struct watch_state *state)
     return at;
 }
 
+bool watch_state_has_cancelled(struct watch_state *state)
+{
+    for (size_t i = 0; state->cancelled_ms && i < state->files.count; i++)
+        if (state->files.items[i].kind && state->files.items[i].seen_ms <= state->cancelled_ms)
+            return true;
+    state->cancelled_ms = 0; // the clock may be set back later
+    return false;
+}
+
+static bool was_seen_by(const struct watch_state *state, const struct watch_batch *batch, int64_t until_ms)
+{
+    for (size_t i = 0; batch->wall_ms > until_ms && i < batch->files.count; i++) {
+        const struct file_entry *file = file_list_find(&state->files, batch->files.items[i].name);
+        if (!file || file->seen_ms > until_ms)
+            return false;
+    }
+    return true;
+}
+
+int watch_state_cancel(struct watch_state *state, int64_t until_ms)
+{
+    state->cancelled_ms = MAX_OF(state->cancelled_ms, until_ms);
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < state->batch_count; i++)
+        if (state->batches[i].progress < FRAME_BATCH_KEPT && was_seen_by(state, &state->batches[i], until_ms))
+            r = watch_state_set_progress(state, &state->batches[i], FRAME_BATCH_CANCELLED);
+    return r;
+}
+
 int watch_state_add_batch(struct watch_state *state, const struct hash *token, int64_t wall_ms)
 {
     CLEANUP(buffer_deinit) struct buffer entry = {0};
-    struct watch_batch batch = {.token = *token, .wall_ms = wall_ms, .progress = FRAME_BATCH_WAITING};
+    const bool is_cancelled = watch_state_has_cancelled(state);
+    struct watch_batch batch = {.token = *token,
+                                .wall_ms = wall_ms,
+                                .progress = is_cancelled ? FRAME_BATCH_CANCELLED : FRAME_BATCH_WAITING};
     size_t size = 0, first = first_index(state), path_size = escaped_size(state->path);
     assert(state->pending_count > 0);
     for (size_t i = 0; i < state->files.count && batch.files.count < LIMIT_CHANGED_PATH_COUNT_MAX; i++) {
         const struct file_entry *file = &state->files.items[(first + i) % state->files.count];
-        if (!file->kind)
+        if (!file->kind || (is_cancelled && file->seen_ms > state->cancelled_ms))
             continue;
         size += path_size + escaped_size(file->name);
         if (size > LIMIT_CHANGED_PATHS_SIZE_MAX)

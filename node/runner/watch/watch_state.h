@@ -38,6 +38,7 @@ struct watch_state {
     int64_t since_ms;     // until the first listing of the path is complete: older files start no run; then 0
     struct file_list files; // sorted; an entry with a kind is pending
     size_t pending_count;
+    int64_t cancelled_ms; // pending files that were seen by this Unix time go into cancelled batches; or 0
     char last_name[NAME_MAX + 1]; // where the latest batch ended if it was full, otherwise ""
     struct watch_batch *batches;  // owned; oldest first
     size_t batch_count, batch_capacity;
@@ -59,6 +60,10 @@ int watch_state_end_baseline(struct watch_state *state) WARN_UNUSED; // clears s
 // Encodes the files that exist, as the input of a new watcher.
 void watch_state_encode_known(const struct watch_state *state, struct buffer *out);
 
+// Cancels the changes that were seen by the Unix time `until_ms`. The pending ones fill
+// the next batches, which makes their cancellation durable.
+int watch_state_cancel(struct watch_state *state, int64_t until_ms) WARN_UNUSED;
+bool watch_state_has_cancelled(struct watch_state *state); // true if such a change is pending
 // Moves as many pending files as one run can be given into a new batch. There must be some.
 int watch_state_add_batch(struct watch_state *state, const struct hash *token, int64_t wall_ms) WARN_UNUSED;
 size_t watch_state_count_batches(const struct watch_state *state, enum frame_batch progress);

@@ -50,7 +50,8 @@ static void offer(struct watchers *watchers, const struct watchers_item *item,
     frame.start.cause_record = batch->token;
     frame.batch = batch->progress;
     print_batch(&batch->files, frame.file_change);
-    if (item->is_enabled && !item->is_paused && batch->is_durable && batch->progress != FRAME_BATCH_KEPT)
+    if (item->is_enabled && (!item->is_paused || batch->progress == FRAME_BATCH_CANCELLED) &&
+        batch->is_durable && batch->progress != FRAME_BATCH_KEPT)
         child_send(watchers->child, &frame);
 }
 
@@ -93,13 +94,15 @@ static void report_status(struct watchers *watchers, struct watchers_item *item)
 
 // --- new batches ---
 
-static bool is_batch_due(const struct watchers_item *item, uint64_t now_ms)
+static bool is_batch_due(struct watchers_item *item, uint64_t now_ms)
 {
     const struct watch_state *state = &item->state;
-    return item->is_enabled && !item->is_paused && !item->is_receiving && state->pending_count &&
-           !watch_state_count_batches(state, FRAME_BATCH_WAITING) && !is_full(state) &&
-           now_ms >= item->returned_ms &&
-           (!item->batched_ms || now_ms - item->batched_ms >= item->throttle_ms);
+    const bool has_cancelled = watch_state_has_cancelled(&item->state);
+    if (!item->is_enabled || item->is_receiving || !state->pending_count || is_full(state) ||
+        now_ms < item->returned_ms)
+        return false;
+    return has_cancelled || (!item->is_paused && !watch_state_count_batches(state, FRAME_BATCH_WAITING) &&
+                             (!item->batched_ms || now_ms - item->batched_ms >= item->throttle_ms));
 }
 
 static bool open_sync(struct watchers *watchers)
@@ -203,7 +206,7 @@ const struct watch_batch *watchers_find(const struct watchers *watchers, const s
                                         const struct definition *definition, const char *path)
 {
     const struct watch_batch *batch = find_of_job(watchers, token, definition, path);
-    return batch && batch->progress != FRAME_BATCH_KEPT ? batch : NULL;
+    return batch && batch->progress < FRAME_BATCH_KEPT ? batch : NULL;
 }
 
 const struct watch_batch *watchers_find_kept(const struct watchers *watchers, const struct hash *token,
@@ -211,6 +214,18 @@ const struct watch_batch *watchers_find_kept(const struct watchers *watchers, co
 {
     const struct watch_batch *batch = find_of_job(watchers, token, definition, path);
     return batch && batch->progress >= FRAME_BATCH_ENDED ? batch : NULL;
+}
+
+void watchers_cancel(struct watchers *watchers, struct bytes job, int64_t until_ms)
+{
+    for (size_t i = 0; i < watchers->count; i++) {
+        struct watchers_item *item = watchers->items[i];
+        if (bytes_compare(bytes_of_text(item->state.job), job) != 0)
+            continue;
+        item->write_error = watch_state_cancel(&item->state, until_ms);
+        for (size_t k = 0; k < item->state.batch_count; k++)
+            offer(watchers, item, &item->state.batches[k]);
+    }
 }
 
 void watchers_keep(struct watchers *watchers, const struct hash *token)

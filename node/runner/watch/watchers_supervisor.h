@@ -141,6 +141,9 @@ const struct watch_batch *watchers_find(const struct watchers *watchers, const s
 void watchers_set_progress(struct watchers *watchers, const struct hash *token, enum frame_batch progress);
 // Removes a batch. Unless `is_handled`, its files are offered again, in a batch with a new token.
 void watchers_settle(struct watchers *watchers, const struct hash *token, bool is_handled, uint64_t now_ms);
+// Cancels the job's changes that were seen by the Unix time `until_ms`. They are offered
+// as FRAME_BATCH_CANCELLED, also during a pause, and cannot start.
+void watchers_cancel(struct watchers *watchers, struct bytes job, int64_t until_ms);
 // Settles a batch as handled, but keeps its files for watchers_find_kept. Removes the oldest such batch.
 void watchers_keep(struct watchers *watchers, const struct hash *token);
 // Like watchers_find, for a run that is to be repeated. The files must not be due for another run anyway.

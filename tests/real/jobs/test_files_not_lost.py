@@ -53,6 +53,30 @@ class FilesNotLost(fleet_case.FleetCase):
     def wait_open_run(self):
         fleet.wait_until(lambda: any(not row["outcome"] for row in self.one.runs("ingest")), 30, "a run is claimed")
 
+    def write_and_wait(self, name):
+        before = self.state()
+        self.write(name)
+        fleet.wait_until(lambda: self.state() != before, 30, "the change is on disk")
+
+    def test_cancel_covers_earlier_changes_only(self):
+        started = self.fleet.path("started")
+        self.add(before=f"touch {started}; {self.until_gate}")
+        self.write("running")
+        fleet.wait_until(lambda: os.path.exists(started), 30, "the first run has started")
+        self.write("claimed")
+        fleet.wait_until(lambda: len(self.one.runs("ingest")) == 2, 30, "the second run is claimed")
+        self.write_and_wait("pending")
+        self.one.run("cancel", "ingest")
+        fleet.wait_until(lambda: len(self.one.ended("ingest", "cancelled")) == 3, 30, "all three are cancelled")
+        self.one.run("pause", "ingest")
+        self.write("paused")
+        fleet.wait_until(lambda: self.one.run("cancel", "ingest") and len(self.one.ended("ingest", "cancelled")) == 4, 30,
+                         "the change is cancelled during the pause")
+        self.write("later")
+        os.mkdir(self.gate)
+        self.one.run("resume", "ingest")
+        self.expect("later")
+
     def test_stop_pause_and_edit(self):
         self.write("older-than-the-job")
         self.add()

@@ -91,6 +91,18 @@ class Streams(fleet_case.FleetCase):
         node.run("rm", "job")
         self.wait_commands(False, False, False)
 
+    def test_cancel_covers_the_lines_that_wait_in_a_pause(self):
+        self.add("job", f"if [ -e {self.gate} ]; then echo later; else seq 5; fi; sleep 999",
+                 shell=f"{self.record}; [ -e {self.gate} ] || sleep 999")
+        self.expect([1])
+        self.node.run("pause", "job")
+        self.node.run("cancel", "job")
+        fleet.wait_until(lambda: "stream_lines_cancelled" in [row["reason_code"] for row in self.node.ended("job", "cancelled")],
+                         30, "the lines are counted")
+        self.gate.touch()
+        self.node.run("resume", "job")
+        self.expect([1, "later"])
+
     def test_lost_lines_are_recorded(self):
         for job in ("crashed", "edited"):
             self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1")
