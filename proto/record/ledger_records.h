@@ -81,6 +81,8 @@ struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause);
 bool ledger_root_is_zero(const struct ledger_root *root);
 
+enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, generation and incarnation
+
 struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
     struct ledger_root root; // see ledger_root_of()
@@ -97,12 +99,15 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     uint64_t step_ms;
     int64_t at_ms;
     // For a run without a due time: the wall time of its event, member change, run request or last upstream
-    // result. 0 if that is unknown or just before `at_ms`. For display only.
+    // result. 0 if that is unknown or just before `at_ms`.
     int64_t triggered_ms;
     // The local time that the due time stands for, in ms since 1970-01-01T00:00:00, by the zone rules of the
     // occurrence's first owner. 0 unless the trigger is a cron expression outside UTC.
     int64_t local_ms;
     struct hash receipt; // for a retry of an at-most-once job: copied from the failed result
+    // The member change that caused the run, or zero. No other record has it, and the next owner may not have
+    // seen it.
+    uint8_t member_change[LEDGER_MEMBER_CHANGE_SIZE];
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown

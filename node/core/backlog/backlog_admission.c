@@ -175,7 +175,8 @@ static enum reason_code why_waiting(const struct pass *pass, const struct backlo
         return jobs_pause_holds(pass->job, stamp_wall_ms(row->stamp)) ? REASON_WAITS_FOR_TURN : REASON_NONE;
     if (!pass->lane->budget)
         return REASON_WAITS_FOR_RATE;
-    if (pass->state && !concurrency_has_room(pass->schedule, pass->job, stamp_wall_ms(row->stamp)))
+    if (pass->state && !source->claims_early &&
+        !concurrency_has_room(pass->schedule, pass->job, stamp_wall_ms(row->stamp)))
         return REASON_WAITS_FOR_TURN;
     return source->why_held ? source->why_held(pass->schedule, pass->job, row) : REASON_NONE;
 }

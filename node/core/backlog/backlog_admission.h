@@ -15,7 +15,9 @@ struct backlog_source {
     // True if the runs are subject to the rate limit, and are claimed only when their turn is near. Others
     // are claimed at once, because an operator or the runner already bounds their number.
     bool is_paced;
-    bool is_local; // no other node can have handled the cause
+    bool
+        claims_early; // a paced run is claimed before its turn, because only its claim reaches the next owner
+    bool is_local;    // no other node can have handled the cause
     // Returns false if the cause no longer needs a run, for example because its signer was revoked.
     bool (*is_due)(struct schedule *schedule, const struct job *job, const struct backlog_row *row);
     // Returns why the run has to wait for something that only its trigger knows of, or REASON_NONE.

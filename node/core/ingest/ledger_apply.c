@@ -24,6 +24,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
@@ -334,6 +335,10 @@ static void apply_claim(struct ingest *ingest, struct job *job, const struct eve
         late_claims_note_deferred(job, claim.occurrence.due_ms);
     if (!is_deferred)
         attempts_claim(&job->attempts, &claim);
+    if (!claim.occurrence.due_ms)
+        member_events_restore(ingest->sources, &claim.occurrence.cause,
+                              bytes_of(claim.member_change, sizeof claim.member_change),
+                              claim.triggered_ms ? claim.triggered_ms : claim.at_ms);
     correct_times(ingest, job, claim.at_ms);
     if (ingest->self->is_ready && ledger_epoch_compare(&claim.epoch, &job->ownership.promised) != 0)
         return;

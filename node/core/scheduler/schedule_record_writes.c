@@ -11,6 +11,7 @@
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/occurrence_id.h"
@@ -27,7 +28,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
     struct hash receipt = {{0}};
     if (attempt > 1)
         (void)receipts_list(job->attempts.receipts, &occurrence.hash, &receipt, 1);
-    return (struct ledger_claim){
+    struct ledger_claim claim = {
         .occurrence = jobs_occurrence(job, key),
         .root = cause_root(schedule->sources, job, key),
         .run = run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, attempt),
@@ -43,6 +44,11 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .local_ms = local_due_time_ms(job, key),
         .receipt = receipt,
     };
+    const struct member_events_change *change =
+        key->due_ms ? NULL : member_events_find(schedule->sources, &key->cause);
+    if (change)
+        member_change_encode(&change->member, claim.member_change);
+    return claim;
 }
 
 static const struct attempt *find_dispatched(const struct job *job, const struct attempts_key *key)

@@ -20,7 +20,7 @@ bool triggers_matches_member(const struct self *self, const struct definition *d
                              const struct member_events_change *change)
 {
     const struct directory_node *node = directory_find(&self->directory, &change->member.node);
-    return node && (trigger->changes & change->member.change) &&
+    return node && change->is_seen && (trigger->changes & change->member.change) &&
            directory_node_fires(node, definition, trigger);
 }
 
@@ -40,12 +40,18 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
     return !cause_ran_before_edit(job, &row->key);
 }
 
-const struct backlog_source TRIGGERS_MEMBER_SOURCE = {.is_paced = true, .is_due = is_due};
+static void restore(struct schedule *schedule, const struct backlog_row *row)
+{
+    member_events_restore(schedule->sources, &row->key.cause, row->proof, stamp_wall_ms(row->stamp));
+}
+
+const struct backlog_source TRIGGERS_MEMBER_SOURCE = {
+    .is_paced = true, .claims_early = true, .is_due = is_due, .restore = restore};
 
 void triggers_list_members(struct schedule *schedule, struct job *job)
 {
     const struct member_events *events = &schedule->sources->member_events;
-    for (uint16_t i = 0; events->change_count && i < job->trigger_count; i++) {
+    for (uint16_t i = 0; events->change_count && backlog_is_responsible(job) && i < job->trigger_count; i++) {
         const bool is_member = cause_trigger_kind(schedule->sources, job, i) == DEFINITION_MEMBER;
         for (size_t k = 0; is_member && k < events->change_count; k++) {
             const struct member_events_change *change = &events->changes[k];
@@ -58,7 +64,8 @@ void triggers_list_members(struct schedule *schedule, struct job *job)
                                                  .stamp = stamp_of_wall_ms(change->at_ms),
                                                  .expires_ms = seen_ms + MEMBER_EVENTS_NEW_MS,
                                                  .last_ms = seen_ms + MEMBER_EVENTS_KEEP_MS,
-                                                 .expired = REASON_CONST(CAUSE_EXPIRED)});
+                                                 .expired = REASON_CONST(CAUSE_EXPIRED),
+                                                 .proof = bytes_of(change->record, sizeof change->record)});
         }
     }
 }

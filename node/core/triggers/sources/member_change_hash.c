@@ -35,6 +35,8 @@ bool member_change_decode(struct bytes record, const struct hash *cause, struct 
     ret->change = reader_u8(&reader);
     ret->generation = reader_u64(&reader);
     ret->incarnation = reader_u64(&reader);
+    if (!member_change_text(ret->change)[0])
+        return false;
     const struct hash hash = member_change_cause(ret);
     return hash_equal(&hash, cause);
 }

@@ -8,11 +8,12 @@
 #define NODE_CORE_TRIGGERS_SOURCES_MEMBER_CHANGE_HASH_H
 
 #include "proto/local/runner_frame.h"
+#include "proto/record/ledger_records.h"
 
-enum { MEMBER_CHANGE_SIZE = 1 + NODE_ID_SIZE + 2 * 8 };
+enum { MEMBER_CHANGE_SIZE = LEDGER_MEMBER_CHANGE_SIZE };
 
 struct hash member_change_cause(const struct frame_member *change);
-// Encodes a change for the `cause_record` of a result or skip record.
+// Encodes a change for a claim, or for the `cause_record` of a result or skip record.
 void member_change_encode(const struct frame_member *change, uint8_t out[MEMBER_CHANGE_SIZE]);
 // Decodes such a record. Returns false unless it is the change that `cause` identifies.
 bool member_change_decode(struct bytes record, const struct hash *cause, struct frame_member *ret);

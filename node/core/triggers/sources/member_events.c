@@ -40,23 +40,48 @@ void member_events_ready(struct trigger_sources *sources)
         (void)get_node(&sources->member_events, &node->id, MEMBER_EVENTS_UNKNOWN);
 }
 
+// Returns the change, which is added unless it is known.
+static struct member_events_change *get_change(struct trigger_sources *sources,
+                                               const struct frame_member *member, int64_t at_ms)
+{
+    struct member_events *events = &sources->member_events;
+    const struct hash cause = member_change_cause(member);
+    struct member_events_change *change = FIND_BY(events->changes, events->change_count, cause, &cause);
+    if (change)
+        return change;
+    if (events->change_count == MEMBER_EVENTS_COUNT_MAX)
+        SORTED_REMOVE(events->changes, events->change_count, 0);
+    change = APPEND(events->changes, events->change_count, events->change_capacity);
+    *change = (struct member_events_change){
+        .member = *member, .cause = cause, .at_ms = at_ms, .at_now_ms = sources->self->now_ms};
+    member_change_encode(member, change->record);
+    return change;
+}
+
+void member_events_restore(struct trigger_sources *sources, const struct hash *cause, struct bytes record,
+                           int64_t at_ms)
+{
+    struct frame_member member;
+    if (!member_change_decode(record, cause, &member))
+        return;
+    struct member_events_change *change = get_change(sources, &member, at_ms);
+    if (!change->is_seen) // only the first claim of a run has the date of its cause
+        change->at_ms = MIN_OF(change->at_ms, at_ms);
+}
+
 static void add_event(struct trigger_sources *sources, enum definition_member_change kind,
                       const struct member_events_node *node)
 {
-    struct member_events *events = &sources->member_events;
-    struct member_events_change change = {.member = {.change = (uint8_t)kind,
-                                                     .node = node->id,
-                                                     .generation = node->generation,
-                                                     .incarnation = node->incarnation},
-                                          .at_ms = sources->self->wall_ms,
-                                          .at_now_ms = sources->self->now_ms};
-    change.cause = member_change_cause(&change.member);
-    member_change_encode(&change.member, change.record);
-    if (member_events_find(sources, &change.cause))
+    const struct frame_member member = {.change = (uint8_t)kind,
+                                        .node = node->id,
+                                        .generation = node->generation,
+                                        .incarnation = node->incarnation};
+    struct member_events_change *change = get_change(sources, &member, sources->self->wall_ms);
+    if (change->is_seen)
         return;
-    if (events->change_count == MEMBER_EVENTS_COUNT_MAX)
-        SORTED_REMOVE(events->changes, events->change_count, 0);
-    *APPEND(events->changes, events->change_count, events->change_capacity) = change;
+    change->is_seen = true; // another node's claim may have come first, but must not date what fires here
+    change->at_ms = sources->self->wall_ms;
+    change->at_now_ms = sources->self->now_ms;
     sources_check_at(sources, sources->self->now_ms);
 }
 
@@ -66,11 +91,25 @@ static void log_event(struct trigger_sources *sources, enum reason_code code,
     event_log_add_member(sources->self, code, &node->id, fleet_node_name(sources->fleet, &node->id));
 }
 
+static void review_nodes(void *sources, struct timeout *timer)
+{
+    const struct member_events *events = CONTAINER_OF(timer, struct member_events, timer);
+    for (size_t i = 0; i < events->node_count; i++)
+        member_events_on_change(sources, &events->nodes[i].id);
+}
+
 static void mark_in(struct trigger_sources *sources, struct member_events_node *node,
                     const struct members_node *member)
 {
     bool is_back = node->generation && member->generation == node->generation;
     bool is_event = node->state == MEMBER_EVENTS_OUT;
+    // A restarted node may answer a probe before its new record arrives, and only that record identifies the
+    // join
+    const uint64_t until_ms = member->state_ms + MEMBER_EVENTS_RECORD_MS;
+    if (is_event && is_back && member->incarnation == node->incarnation && sources->self->now_ms < until_ms) {
+        timer_start(&sources->self->timers, &sources->member_events.timer, until_ms, review_nodes, sources);
+        return;
+    }
     if (is_event && node->generation)
         log_event(sources, REASON_LOG_NODE_BACK, node);
     node->state = MEMBER_EVENTS_IN;

@@ -18,6 +18,7 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 
+#include "node/core/state/timer_queue.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "proto/base/ids.h"
@@ -30,6 +31,7 @@ enum {
     MEMBER_EVENTS_NEW_MS = 600 * 1000,
     MEMBER_EVENTS_KEEP_MS = 3600 * 1000,
     MEMBER_EVENTS_COUNT_MAX = BOUND(1024, 2), // maximum number of events kept
+    MEMBER_EVENTS_RECORD_MS = 3000,           // how long a join waits for a new record of its node
     MEMBER_EVENTS_START_MS = 60000,           // startup period in which only a recent admission is a join
 };
 
@@ -47,7 +49,9 @@ struct member_events_change {
     struct hash cause;
     uint8_t record[MEMBER_CHANGE_SIZE]; // `member`, encoded
     int64_t at_ms;                      // wall time of the event
-    uint64_t at_now_ms;                 // monotonic time of the event
+    uint64_t at_now_ms;                 // monotonic time at which this node learned of it
+    bool is_seen; // by this process. Otherwise it only serves the runs that it has made due, and fires no
+                  // trigger.
 };
 
 struct member_events {
@@ -55,6 +59,7 @@ struct member_events {
     size_t node_count, node_capacity;
     struct member_events_change *changes; // owned, oldest first
     size_t change_count, change_capacity;
+    struct timeout timer; // runs while a join waits for the record of its node
 };
 
 void member_events_deinit(struct member_events *events);
@@ -63,6 +68,11 @@ void member_events_ready(struct trigger_sources *sources);
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
 void member_events_tick(struct trigger_sources *sources); // drops old events; call once per second
+
+// Makes a change from the Unix time `at_ms` known that a claim or a row of the backlog has kept. Does nothing
+// unless `record` is the change that `cause` identifies.
+void member_events_restore(struct trigger_sources *sources, const struct hash *cause, struct bytes record,
+                           int64_t at_ms);
 
 // Returns the membership event that the hash `cause` identifies, or NULL if it is no longer kept.
 const struct member_events_change *member_events_find(const struct trigger_sources *sources,

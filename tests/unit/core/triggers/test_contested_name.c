@@ -45,7 +45,7 @@ static void events_and_membership_changes_match_only_the_holder(void **state)
         .name = "main/built", .node = "prod", .from = DEFINITION_FROM_NODES, .changes = 1};
     const struct definition job = {0};
     const struct event_set_item event = {.name = "main/built", .signer = node.id, .is_from_node = true};
-    const struct member_events_change change = {.member = {.node = node.id, .change = 1}};
+    const struct member_events_change change = {.member = {.node = node.id, .change = 1}, .is_seen = true};
     assert_true(event_trigger_matches(&self, &job, &trigger, &event));
     assert_true(triggers_matches_member(&self, &job, &trigger, &change));
     node.has_lost_name = true;
