@@ -215,8 +215,9 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
         return count_row(pass, row);
     if (item->is_stored && is_briefly_in_doubt(pass, at_ms))
         return waits(REASON_WAITS_FOR_RECORDS);
-    if (!source->is_local && is_in_doubt(pass, row))
-        return leaves(BACKLOG_SET_ASIDE);
+    if (!source->is_local && is_in_doubt(pass, row)) // the sync after a return may settle that
+        return sync_may_concern(schedule->net, at_ms, item->added_ms) ? waits(REASON_WAITS_FOR_RECORDS)
+                                                                      : leaves(BACKLOG_SET_ASIDE);
     if (recovery_cancels_cause(schedule, job, row->stamp))
         return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     if (!source->is_local && awaits_records(pass, item))

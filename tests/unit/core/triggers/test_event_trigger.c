@@ -90,6 +90,7 @@ static void an_event_from_before_the_schedule_starts_nothing(void **state)
 static void trigger_filters_events_by_emitter(void **state)
 {
     (void)state;
+    support_core_advance(core, SYNC_QUIET_MS); // a node with peers admits nothing before this
     static const struct label berlin[] = {{"site", "berlin"}};
     const struct envelope_signer there = support_signer(&core->self.fleet, OTHER);
     struct definition_trigger trigger = on("main/*");

@@ -204,7 +204,7 @@ static void leaving_member_triggers_matching_jobs(void **state)
     const struct node_id elsewhere = support_core_add_peer(core, OTHER + 1, NULL);
     trigger.where = (struct labels){berlin, 1};
     struct job *job = job_with(&trigger, DEFINITION_SPREAD_ONE);
-    support_core_advance(core, 1000);
+    support_core_advance(core, SYNC_QUIET_MS);
     leave(&elsewhere);
     triggers_tick(&core->schedule);
     support_core_run_timers(core);
@@ -245,7 +245,7 @@ static void membership_starts_are_rate_limited_per_hour(void **state)
     definition.busy = DEFINITION_BUSY_ALLOW; // so that no run waits for its turn
     definition.max_parallel = 64;
     struct job *job = support_core_job(core, &definition);
-    support_core_advance(core, 1000);
+    support_core_advance(core, SYNC_QUIET_MS);
     for (size_t i = 0; i < COUNT_OF(ids); i++)
         leave(&ids[i]);
     triggers_tick(&core->schedule);
