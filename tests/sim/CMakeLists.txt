@@ -79,6 +79,15 @@ katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --cross
 katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings --seed 9400349 --count 1)
 katydid_test(sim.crossings_missed_range NICE PROGRAM sim_seeds --crossings --seed 9400849 --count 1)
 katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
+katydid_test(sim.bursts NICE PROGRAM sim_seeds --bursts --seed 1 --count 72 --parallel 2) # every trigger with every fault
+# A job returns to a node that missed its member changes; a member answers before its new record has arrived.
+katydid_test(sim.bursts_unseen_member NICE PROGRAM sim_seeds --bursts --seed 132 --count 1)
+katydid_test(sim.bursts_stale_join NICE PROGRAM sim_seeds --bursts --seed 100 --count 1)
+# A request reaches a node that has just returned, while older ones are in doubt or on their way.
+katydid_test(sim.bursts_order_in_doubt NICE PROGRAM sim_seeds --bursts --seed 149 --count 1)
+katydid_test(sim.bursts_order_before_sync NICE PROGRAM sim_seeds --bursts --seed 1725 --count 1)
+# A cancellation arrives after a partition: it stops an earlier file's run, and spares later lines.
+katydid_test(sim.bursts_late_cancel NICE PROGRAM sim_seeds --bursts --seed 1398 --count 2)
 katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)
 # An owner's clock is set back during a pre-vote. The node loses the job, and is then sent a retry.
 katydid_test(sim.voting_clock_set_back NICE PROGRAM sim_seeds --at-most-once --seed 275 --count 1)

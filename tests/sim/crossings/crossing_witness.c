@@ -55,8 +55,9 @@ static void read_proof(struct crossing_world *world, const struct frame *proof)
                  known);
 }
 
-static void on_frame(struct sim_witness *witness, const struct frame *frame)
+static void on_frame(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame)
 {
+    (void)node;
     struct crossing_world *world = CONTAINER_OF(witness, struct crossing_world, witness);
     if (frame->kind == FRAME_PROOF)
         read_proof(world, frame);

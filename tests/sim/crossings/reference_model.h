@@ -2,7 +2,8 @@
 //
 // The model follows docs/jobs.md, dependencies.md, fleets.md and queues.md, and uses no code of the
 // scheduler. It judges one task at a time, given what really happened before. Where the result depends on a
-// race, such as a pause in the second of a due time, it permits both results.
+// race, such as a pause in the second of a due time, it permits both results. burst_model.h has the rules of
+// the backlog.
 #ifndef TESTS_SIM_CROSSINGS_REFERENCE_MODEL_H
 #define TESTS_SIM_CROSSINGS_REFERENCE_MODEL_H
 

@@ -6,6 +6,8 @@ enum sim_campaign sim_rule_campaign(enum sim_rule rule)
 {
     if (rule >= SIM_RULE_ONCE)
         return SIM_CAMPAIGN_VOTING;
+    if (rule >= SIM_RULE_ACCEPTED)
+        return SIM_CAMPAIGN_BURSTS;
     return rule >= SIM_RULE_REPORTED ? SIM_CAMPAIGN_CROSSINGS : SIM_CAMPAIGN_RANDOM;
 }
 
@@ -62,6 +64,9 @@ const char *sim_rule_text(enum sim_rule rule)
         [SIM_RULE_DEFINITION] = "a run uses one definition, the one in force when it began",
         [SIM_RULE_HEALTHY] = "status names no job whose runs went well",
         [SIM_RULE_CLOSED] = "no claim stays open, and runs lists every run with its true outcome",
+        [SIM_RULE_ACCEPTED] = "accepted work runs unless it is cancelled, and has an outcome",
+        [SIM_RULE_ORDER] = "a job that runs one at a time takes its causes in order, retries included",
+        [SIM_RULE_CANCELLED] = "a cancellation covers all earlier causes, also on an offline node",
         [SIM_RULE_ONCE] = "an at-most-once task starts again only after it has failed",
         [SIM_RULE_FENCE] = "the fencing token follows the run's date and the attempt",
         [SIM_RULE_DURABLE] = "at a start, the vote is on the disks of a majority",

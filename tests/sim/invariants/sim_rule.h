@@ -56,6 +56,9 @@ enum sim_rule {
     SIM_RULE_DEFINITION,
     SIM_RULE_HEALTHY,
     SIM_RULE_CLOSED,
+    SIM_RULE_ACCEPTED, // this and the following: burst_model.h
+    SIM_RULE_ORDER,
+    SIM_RULE_CANCELLED,
     SIM_RULE_ONCE, // this and the following: voting_run.h
     SIM_RULE_FENCE,
     SIM_RULE_DURABLE,
@@ -69,6 +72,7 @@ enum sim_rule {
 enum sim_campaign {         // what a seed generates
     SIM_CAMPAIGN_RANDOM,    // sim_world.h
     SIM_CAMPAIGN_CROSSINGS, // crossing_run.h
+    SIM_CAMPAIGN_BURSTS,    // burst_run.h
     SIM_CAMPAIGN_VOTING,    // voting_run.h
 };
 

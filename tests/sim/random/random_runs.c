@@ -1,5 +1,6 @@
 #include "tests/sim/random/random_runs.h"
 
+#include "tests/sim/crossings/burst_run.h"
 #include "tests/sim/crossings/crossing_run.h"
 #include "tests/sim/random/fast_queries.h"
 #include "tests/sim/voting/voting_run.h"
@@ -41,6 +42,7 @@ static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
         fast_queries_enable();
     struct sim_world_result result = batch->run                                  ? batch->run(seed)
                                      : batch->campaign == SIM_CAMPAIGN_CROSSINGS ? crossing_run(seed)
+                                     : batch->campaign == SIM_CAMPAIGN_BURSTS    ? burst_run(seed)
                                      : batch->campaign == SIM_CAMPAIGN_VOTING
                                          ? voting_run(seed)
                                          : sim_world_run(seed, batch->node_count);

@@ -1,6 +1,6 @@
 // seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
 //
-//   sim_seeds [--crossings | --at-most-once] [--seed N] [--count N] [--seconds N] [--parallel N]
+//   sim_seeds [--crossings | --bursts | --at-most-once] [--seed N] [--count N] [--seconds N] [--parallel N]
 //             [--go-on] [--loud] [--twice | --traces] [--nodes N]
 //
 // The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
@@ -8,6 +8,7 @@
 // An invariant that was never exercised in a long run is a failure too.
 //
 // --crossings combines job features and compares with a reference model (tests/sim/crossings).
+// --bursts does the same for the backlog: every kind of trigger, order and cancellation.
 // --at-most-once runs such jobs under faults that are aimed at their votes (tests/sim/voting).
 // --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
 // --twice runs each seed twice and checks that the traces are identical. --traces prints only one
@@ -119,6 +120,8 @@ static int run_all(struct seed_batch *batch, bool twice)
         snprintf(tally.mode, sizeof tally.mode, "--at-most-once ");
     else if (batch->campaign == SIM_CAMPAIGN_CROSSINGS)
         snprintf(tally.mode, sizeof tally.mode, "--crossings ");
+    else if (batch->campaign == SIM_CAMPAIGN_BURSTS)
+        snprintf(tally.mode, sizeof tally.mode, "--bursts ");
     else if (batch->node_count)
         snprintf(tally.mode, sizeof tally.mode, "--nodes %zu ", batch->node_count);
     if (twice)
@@ -182,19 +185,14 @@ static uint64_t draw_seed(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"count", required_argument, NULL, 'c'},
-                                            {"seconds", required_argument, NULL, 't'},
-                                            {"parallel", required_argument, NULL, 'p'},
-                                            {"nodes", required_argument, NULL, 'n'},
-                                            {"go-on", no_argument, NULL, 'g'},
-                                            {"loud", no_argument, NULL, 'l'},
-                                            {"twice", no_argument, NULL, '2'},
-                                            {"traces", no_argument, NULL, 'r'},
-                                            {"scramble", no_argument, NULL, 'x'},
-                                            {"crossings", no_argument, NULL, 'o'},
-                                            {"at-most-once", no_argument, NULL, 'a'},
-                                            {0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
+        {"nodes", required_argument, NULL, 'n'},   {"go-on", no_argument, NULL, 'g'},
+        {"loud", no_argument, NULL, 'l'},          {"twice", no_argument, NULL, '2'},
+        {"traces", no_argument, NULL, 'r'},        {"scramble", no_argument, NULL, 'x'},
+        {"crossings", no_argument, NULL, 'o'},     {"bursts", no_argument, NULL, 'b'},
+        {"at-most-once", no_argument, NULL, 'a'},  {0}};
     struct seed_batch batch = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
@@ -213,6 +211,8 @@ int main(int argc, char **argv)
             batch.keep_going = true;
         else if (option == 'o')
             batch.campaign = SIM_CAMPAIGN_CROSSINGS;
+        else if (option == 'b')
+            batch.campaign = SIM_CAMPAIGN_BURSTS;
         else if (option == 'a')
             batch.campaign = SIM_CAMPAIGN_VOTING;
         else if (option == 'l')
@@ -233,10 +233,10 @@ int main(int argc, char **argv)
     if (batch.node_count &&
         (batch.campaign != SIM_CAMPAIGN_RANDOM || batch.node_count < SIM_WORLD_NODES_MIN ||
          batch.node_count > SIM_WORLD_NODES_MAX)) {
-        fprintf(
-            stderr,
-            "sim_seeds: --nodes must be from %d to %d, and does not apply to --crossings or --at-most-once\n",
-            SIM_WORLD_NODES_MIN, SIM_WORLD_NODES_MAX);
+        fprintf(stderr,
+                "sim_seeds: --nodes must be from %d to %d, and does not apply to --crossings, --bursts or "
+                "--at-most-once\n",
+                SIM_WORLD_NODES_MIN, SIM_WORLD_NODES_MAX);
         return 2;
     }
     if (batch.seconds < 0)

@@ -40,8 +40,9 @@ static void note_moment(struct voting_world *world, enum voting_moment moment, c
     world->actor = node->index;
 }
 
-static void on_frame(struct sim_witness *witness, const struct frame *frame)
+static void on_frame(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame)
 {
+    (void)node;
     struct voting_world *world = world_of(witness);
     if (frame->kind != FRAME_PROOF || FIND_BY(world->causes, world->cause_count, id, &frame->cause))
         return;

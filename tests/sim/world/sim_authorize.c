@@ -173,7 +173,6 @@ static const char *find_refusal(const struct sim_runner *runner, struct reason *
 
 void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)
 {
-    static const struct streams no_streams;
     const struct sim_node *node = runner->node;
     struct policy no_policy = {0};
     struct reason refusal;
@@ -185,7 +184,7 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
                                           .rate_limit = &runner->real->rate_limit,
                                           .processes = &runner->real->processes,
                                           .watchers = &runner->real->watchers,
-                                          .streams = &no_streams,
+                                          .streams = &runner->real->streams,
                                           .policies = {&no_policy, &no_policy},
                                           .accounts = sim_host_accounts(sim_node_now_ms(node)),
                                           .boot = boot,

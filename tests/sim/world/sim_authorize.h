@@ -6,6 +6,7 @@
 #include "node/runner/authorize/parked_starts.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/start_journal.h"
+#include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
 #include "proto/base/rate_limiter.h"
 #include "tests/sim/world/sim_fleet.h"
@@ -13,6 +14,7 @@
 
 struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) that the checks use
     struct zone_files zones;
+    struct streams streams;
     struct watchers watchers;
 
     // Valid while the runner is running.

@@ -17,6 +17,11 @@ void sim_host_deinit(struct sim_runner *runner)
         free(runner->real->watchers.items[i]);
     }
     free(runner->real->watchers.items);
+    for (size_t i = 0; i < runner->real->streams.count; i++) {
+        free(runner->real->streams.items[i]->open);
+        free(runner->real->streams.items[i]);
+    }
+    free(runner->real->streams.items);
     zone_files_deinit(&runner->real->zones);
 }
 
@@ -86,14 +91,29 @@ static void add_batch(struct sim_runner *runner, const struct sim_name *name, co
         (struct watch_batch){.token = *token, .wall_ms = sim_node_wall_ms(runner->node), .is_durable = true};
 }
 
+// A simulated node has at most one stream.
+static void add_line(struct sim_runner *runner, const struct sim_name *name, const struct hash *token)
+{
+    struct streams *streams = &runner->real->streams;
+    struct streams_item *item = streams->count ? streams->items[0] : streams_add(streams);
+    item->incarnation = name->incarnation;
+    snprintf(item->job, sizeof item->job, "%s", name->full);
+    if (!FIND_BY(item->open, item->open_count, token, token))
+        *APPEND(item->open, item->open_count, item->open_capacity) =
+            (struct streams_line){.token = *token, .wall_ms = sim_node_wall_ms(runner->node)};
+}
+
 void sim_host_offer_files(struct sim_runner *runner, const char *name, const struct hash *token,
                           enum frame_batch progress)
 {
     const struct hash *definition = sim_runner_find_definition(runner, name);
     if (!definition)
         return;
-    if (!find_batch(runner, token))
-        add_batch(runner, sim_jobs_find(runner->node->sim, name), token);
+    const struct sim_name *job = sim_jobs_find(runner->node->sim, name);
+    if (job->job.waits->kind == DEFINITION_STREAM)
+        add_line(runner, job, token);
+    else if (!find_batch(runner, token))
+        add_batch(runner, job, token);
     const struct frame frame = {
         .kind = FRAME_FILE_CHANGED,
         .file_change = "a.csv",

@@ -10,8 +10,8 @@ void sim_host_deinit(struct sim_runner *runner);
 // Returns an account cache that knows the user of all simulated jobs. It is valid until the next call.
 struct account_cache *sim_host_accounts(uint64_t now_ms);
 void sim_host_send_zone(struct sim_runner *runner, const char *name); // answers a FRAME_ZONE_REQUEST
-// Offers a batch of changed files for the file trigger of job `name`, as its watcher would. Does nothing if
-// the runner does not know the job.
+// Offers a batch of changed files for the file trigger of job `name`, or a line for its stream. Does nothing
+// if the runner does not know the job.
 void sim_host_offer_files(struct sim_runner *runner, const char *name, const struct hash *token,
                           enum frame_batch progress);
 void sim_host_settle_files(struct sim_runner *runner, const struct hash *token);

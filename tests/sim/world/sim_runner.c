@@ -221,7 +221,7 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
     const struct run_id *ended;
     struct sim_witness *witness = runner->node->sim->witness;
     if (witness)
-        witness->on_frame(witness, frame);
+        witness->on_frame(witness, runner->node, frame);
     switch (frame->kind) {
     case FRAME_RECORD:
     case FRAME_PROOF:

@@ -70,7 +70,7 @@ struct sim_run { // a job's process
 
 struct sim_witness { // observes the runners of all nodes
     // A frame from the network process arrives.
-    void (*on_frame)(struct sim_witness *witness, const struct frame *frame);
+    void (*on_frame)(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame);
     // A command starts. The callback may change run->work.
     void (*on_start)(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
                      const struct ledger_occurrence *occurrence);

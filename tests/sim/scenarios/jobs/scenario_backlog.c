@@ -370,6 +370,26 @@ static void throttled_events_count_once_in_the_metrics(void **state)
     end(&trial);
 }
 
+static void member_change_that_waits_for_the_rate_survives_a_restart(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_MEMBER = {
+        .kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_JOIN | DEFINITION_MEMBER_DEAD};
+    struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "job", .waits = &ON_MEMBER, .node = "n1", .rate = 1});
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(57));
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "job"), 1);
+    sim_node_kill(sim->nodes[0]);
+    sim_node_start(sim->nodes[0]);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "job"), 2);
+    scenario_end(sim);
+}
+
 static void idle_job_rests(void **state)
 {
     (void)state;
@@ -476,6 +496,7 @@ int main(void)
         cmocka_unit_test(backlog_outlasts_the_cache_of_results),
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
+        cmocka_unit_test(member_change_that_waits_for_the_rate_survives_a_restart),
         cmocka_unit_test(retry_keeps_its_place),
         cmocka_unit_test(pause_holds_what_was_accepted_before_it),
         cmocka_unit_test(sender_is_refused_at_the_bound_and_all_accepted_events_run),
