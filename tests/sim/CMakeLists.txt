@@ -86,6 +86,7 @@ katydid_test(sim.bursts_stale_join NICE PROGRAM sim_seeds --bursts --seed 100 --
 # A request reaches a node that has just returned, while older ones are in doubt or on their way.
 katydid_test(sim.bursts_order_in_doubt NICE PROGRAM sim_seeds --bursts --seed 149 --count 1)
 katydid_test(sim.bursts_order_before_sync NICE PROGRAM sim_seeds --bursts --seed 1725 --count 1)
+katydid_test(sim.bursts_order_after_partition NICE PROGRAM sim_seeds --bursts --seed 3121 --count 1)
 # A cancellation arrives after a partition: it stops an earlier file's run, and spares later lines.
 katydid_test(sim.bursts_late_cancel NICE PROGRAM sim_seeds --bursts --seed 1398 --count 2)
 katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)

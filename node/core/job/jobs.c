@@ -290,7 +290,8 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
 
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
 {
-    return pending->attempt == 1 && jobs_pause_holds(job, pending->progress.caused_ms);
+    return jobs_pause_holds(job, pending->progress.caused_ms) &&
+           (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
 }
 
 int64_t jobs_resumed_ms(const struct job *job)

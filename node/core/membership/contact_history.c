@@ -135,6 +135,8 @@ void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
 // missing.
 void contact_history_on_refutation(struct fleet *fleet, const struct node_id *id)
 {
+    if (node_id_equal(id, &fleet->self->id))
+        fleet->contacts.refuted_ms = fleet->self->now_ms;
     const size_t *in_state = gossip_members(fleet->gossip)->in_state;
     const bool lacks_quarter =
         3 * (in_state[MEMBERS_SUSPECT] + in_state[MEMBERS_DEAD]) >= in_state[MEMBERS_ALIVE];

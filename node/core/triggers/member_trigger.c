@@ -63,7 +63,7 @@ void triggers_list_members(struct schedule *schedule, struct job *job)
                                                  .key = cause_key(schedule->sources, job, i, &change->cause),
                                                  .stamp = stamp_of_wall_ms(change->at_ms),
                                                  .expires_ms = seen_ms + MEMBER_EVENTS_NEW_MS,
-                                                 .last_ms = seen_ms + MEMBER_EVENTS_KEEP_MS,
+                                                 .last_ms = seen_ms + DEFINITION_WAIT_LIMIT_MS_MAX,
                                                  .expired = REASON_CONST(CAUSE_EXPIRED),
                                                  .proof = bytes_of(change->record, sizeof change->record)});
         }

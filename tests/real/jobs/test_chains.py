@@ -1,7 +1,6 @@
 # test_chains.py - joins as the command line chooses and explains them, `retry`, `run --chain` and `graph`.
 import os
 import pathlib
-import struct
 import time
 
 import fleet
@@ -183,22 +182,15 @@ class OneNode(fleet_case.FleetCase):
                 self.assertIn("word", self.node.run("logs", name).stdout)
 
     def test_retry_runs_a_join_that_was_given_up(self):
-        clock = pathlib.Path(self.fleet.path("clock"))
-        clock.write_bytes(bytes(8))
-        clock.chmod(0o644)
         self.node.stop()
-        self.node.environment["KATYDID_CLOCK_OFFSET_MS"] = str(clock)
-        self.node.start()
-        self.node.add("a", "--event", "go", "--rate", "100", "--", "true")
+        self.node.start("--store-size", "2M")  # of which 65 of these results take more than a join's share
+        self.node.add("a", "--event", "go", "--rate", "100", "--shell",
+                      'echo "v=$(head -c 2400 /dev/urandom | base64 -w0)" >$KATYDID_OUTPUT')
         self.node.add("b", "--after", "a", "--rate", "100", "--", "test", "-e", self.mended)
         self.node.add("join", "--after", "a", "--after", "b", "--shell", 'echo "$KATYDID_UPSTREAM_RUNS"')
         for _ in range(65):
             self.node.run("emit", "go", "--wait", status=None)
         fleet.wait_until(lambda: len(self.node.ended("b", "failed")) == 65, 60, "b has failed each time")
-        with open(clock, "r+b") as offset:  # in place, because the agent maps the file
-            offset.write(struct.pack("=q", 61 * 60 * 1000))
-        self.fleet.environment.update(self.node.environment)
-        self.node.run("clock", "trust", status=None)
         missed = fleet.wait_until(lambda: self.node.ended("join", "missed"), 30, "the oldest chain is given up")
         self.assertEqual([row["reason_code"] for row in missed], ["join_given_up"])
         self.assertIn("upstream runs", self.node.run("retry", "join", status=fleet.FAILED).stderr)

@@ -63,8 +63,6 @@ static bool has_attempt(const struct burst_history *history, struct model_task t
 static enum model_demand demand_of_pause(const struct burst_history *history, const struct burst_cause *cause)
 {
     const struct crossing_span date = date_of(history, cause), pause = history->span;
-    if (cause->trigger != BY_FILE && cause->at_ms < pause.from_ms) // a pause also skips the runs that wait
-        return MODEL_OPTIONAL;
     if (cause->trigger >= BY_FILE ||
         !overlaps(pause, date.from_ms - MODEL_RACE_MS, date.until_ms + MODEL_RACE_MS))
         return MODEL_REQUIRED;

@@ -5,11 +5,14 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -40,6 +43,26 @@ void member_events_ready(struct trigger_sources *sources)
         (void)get_node(&sources->member_events, &node->id, MEMBER_EVENTS_UNKNOWN);
 }
 
+// Drops the changes before the newest MEMBER_EVENTS_COUNT_MAX, unless an unfinished run needs them.
+static void evict(struct trigger_sources *sources)
+{
+    struct member_events *events = &sources->member_events;
+    CLEANUP(hash_index_deinit) struct hash_index needed = {0};
+    size_t kept = 0;
+    for (size_t i = 0; i < sources->jobs->count; i++) {
+        const struct attempt_table *runs = &sources->jobs->items[i]->attempts;
+        for (size_t k = 0; k < runs->count && !runs->items[k].key.due_ms; k++)
+            if (run_task_may_be_open(&runs->items[k]))
+                hash_index_put(&needed, bytes_load(runs->items[k].key.cause.b, 8), 1);
+    }
+    for (size_t i = 0; i < events->change_count; i++)
+        if (i + MEMBER_EVENTS_COUNT_MAX >= events->change_count ||
+            hash_index_get(&needed, bytes_load(events->changes[i].cause.b, 8)))
+            events->changes[kept++] = events->changes[i];
+    events->change_count = kept;
+    events->pinned_count = kept - MEMBER_EVENTS_COUNT_MAX;
+}
+
 // Returns the change, which is added unless it is known.
 static struct member_events_change *get_change(struct trigger_sources *sources,
                                                const struct frame_member *member, int64_t at_ms)
@@ -49,8 +72,8 @@ static struct member_events_change *get_change(struct trigger_sources *sources,
     struct member_events_change *change = FIND_BY(events->changes, events->change_count, cause, &cause);
     if (change)
         return change;
-    if (events->change_count == MEMBER_EVENTS_COUNT_MAX)
-        SORTED_REMOVE(events->changes, events->change_count, 0);
+    if (events->change_count >= 2 * MEMBER_EVENTS_COUNT_MAX + events->pinned_count)
+        evict(sources);
     change = APPEND(events->changes, events->change_count, events->change_capacity);
     *change = (struct member_events_change){
         .member = *member, .cause = cause, .at_ms = at_ms, .at_now_ms = sources->self->now_ms};
@@ -166,9 +189,6 @@ void member_events_tick(struct trigger_sources *sources)
     for (size_t i = 0; i < events->node_count; i++)
         if (events->nodes[i].state == MEMBER_EVENTS_UNKNOWN)
             member_events_on_change(sources, &events->nodes[i].id);
-    while (events->change_count &&
-           sources->self->now_ms - events->changes[0].at_now_ms > MEMBER_EVENTS_KEEP_MS)
-        SORTED_REMOVE(events->changes, events->change_count, 0);
 }
 
 const struct member_events_change *member_events_find(const struct trigger_sources *sources,

@@ -12,9 +12,10 @@
 // A starting node first learns of the nodes that it has missed, and those cause no event. A node is new if it
 // appears after that period, or if it was admitted after this node and within MEMBER_EVENTS_NEW_MS.
 //
-// An event is kept for an hour. A node that becomes the owner of a job within MEMBER_EVENTS_NEW_MS of the
-// event fires the trigger, unless the ledger shows that it has fired. During a partition each side sees the
-// other die and fires. An agent that restarts before it is declared dead causes no event.
+// An event is kept while it is among the newest, or its run is unfinished. A node that becomes the owner of a
+// job within MEMBER_EVENTS_NEW_MS of the event fires the trigger, unless the ledger shows that it has fired.
+// During a partition each side sees the other die and fires. An agent that restarts before it is declared
+// dead causes no event.
 #ifndef NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 #define NODE_CORE_TRIGGERS_SOURCES_MEMBER_EVENTS_H
 
@@ -29,8 +30,7 @@ struct trigger_sources;
 
 enum {
     MEMBER_EVENTS_NEW_MS = 600 * 1000,
-    MEMBER_EVENTS_KEEP_MS = 3600 * 1000,
-    MEMBER_EVENTS_COUNT_MAX = BOUND(1024, 2), // maximum number of events kept
+    MEMBER_EVENTS_COUNT_MAX = BOUND(1024, 2), // newest events that are always kept
     MEMBER_EVENTS_RECORD_MS = 3000,           // how long a join waits for a new record of its node
     MEMBER_EVENTS_START_MS = 60000,           // startup period in which only a recent admission is a join
 };
@@ -59,6 +59,7 @@ struct member_events {
     size_t node_count, node_capacity;
     struct member_events_change *changes; // owned, oldest first
     size_t change_count, change_capacity;
+    size_t pinned_count;  // older ones that the last eviction kept for their runs
     struct timeout timer; // runs while a join waits for the record of its node
 };
 

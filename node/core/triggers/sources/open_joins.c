@@ -304,7 +304,7 @@ static void enforce_limits(const struct pass *pass)
         if (!key->is_own || !joins_is_open(key, pass->of.trigger))
             continue;
         for (size_t k = 0; k < key->part_count; k++)
-            size_bytes += key->parts[k].saved_bytes;
+            size_bytes += MAX_OF((size_t)key->parts[k].saved_bytes, key->parts[k].proof.size);
         if (count >= count_max ||
             (count >= factor * JOINS_OPEN_MIN && size_max_bytes && size_bytes > size_max_bytes))
             give_up(pass, key, count);

@@ -228,7 +228,7 @@ static void pause_holds_what_was_accepted_before_it(void **state)
         sim_node_power_cut(owner);
         sim_run(sim, MINUTES(1));
         assert_int_equal(scenario_starts(sim, "job"), start_count);
-        assert_int_equal(sim_client_put(sim, scenario_other(sim, owner), sim_job_resume(sim, "job")),
+        assert_int_equal(sim_client_put(sim, scenario_other(sim, owner), sim_job_resume(sim, "job", NULL)),
                          SIM_PUT_ADDED);
         sim_run(sim, MINUTES(4));
         assert_in_order(&trial, 0, SIZE_MAX);

@@ -91,18 +91,24 @@ static void rejoin_is_identified_by_the_dead_incarnation(void **state)
                   1); // the incarnation at which the member was declared dead
 }
 
-static void a_change_is_forgotten_after_an_hour(void **state)
+static void only_the_newest_changes_and_those_of_open_runs_are_kept(void **state)
 {
     (void)state;
-    settle();
-    const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    member_events_on_change(&core->sources, &other);
-    support_core_advance(core, MEMBER_EVENTS_KEEP_MS);
-    member_events_tick(&core->sources);
-    assert_int_equal(core->sources.member_events.change_count, 1);
-    support_core_advance(core, 1);
-    member_events_tick(&core->sources);
-    assert_int_equal(core->sources.member_events.change_count, 0);
+    const struct definition definition = support_definition("greet");
+    struct job *job = support_core_job(core, &definition);
+    struct ledger_claim claim = {.attempt = 1, .count = 1};
+    for (uint64_t i = 0; i < 10 * MEMBER_EVENTS_COUNT_MAX; i++) {
+        const struct frame_member member = {.change = DEFINITION_MEMBER_JOIN, .generation = i};
+        const struct hash cause = member_change_cause(&member);
+        member_change_encode(&member, claim.member_change);
+        member_events_restore(&core->sources, &cause, bytes_of(claim.member_change, MEMBER_CHANGE_SIZE),
+                              core->self.wall_ms);
+        claim.occurrence.cause = i ? claim.occurrence.cause : cause;
+        attempts_claim(&job->attempts, &claim);
+    }
+    assert_non_null(member_events_find(&core->sources, &claim.occurrence.cause));
+    assert_in_range(core->sources.member_events.change_count, MEMBER_EVENTS_COUNT_MAX,
+                    2 * MEMBER_EVENTS_COUNT_MAX + 1);
 }
 
 static void members_seen_early_are_tracked_once_ready(void **state)
@@ -144,7 +150,7 @@ int main(void)
         SUPPORT_CORE_TEST(new_member_causes_one_join),
         SUPPORT_CORE_TEST(death_is_identified_by_the_last_incarnation),
         SUPPORT_CORE_TEST(rejoin_is_identified_by_the_dead_incarnation),
-        SUPPORT_CORE_TEST(a_change_is_forgotten_after_an_hour),
+        SUPPORT_CORE_TEST(only_the_newest_changes_and_those_of_open_runs_are_kept),
         SUPPORT_CORE_TEST(members_seen_early_are_tracked_once_ready),
         SUPPORT_CORE_TEST(event_is_explained_and_proved_to_the_runner),
     };
