@@ -36,15 +36,20 @@ static uint64_t mix(uint64_t hash, const void *data, size_t size)
     return hash;
 }
 
-static uint64_t hash_job(const struct ledger_occurrence *of)
+static uint64_t hash_job(const char *job)
 {
-    return mix(UINT64_C(0xcbf29ce484222325), of->job, strlen(of->job));
+    return mix(UINT64_C(0xcbf29ce484222325), job, strlen(job));
+}
+
+struct history *history_page_rows(struct history_page *page, const char *job)
+{
+    return &page->buckets[hash_job(job) % HISTORY_PAGE_BUCKETS].rows;
 }
 
 static uint64_t hash_series(const struct ledger_occurrence *of)
 {
     const uint64_t numbers[] = {of->incarnation, of->schedule_version, of->trigger};
-    uint64_t hash = mix(hash_job(of), numbers, sizeof numbers);
+    uint64_t hash = mix(hash_job(of->job), numbers, sizeof numbers);
     return mix(mix(hash, &of->target, sizeof of->target), &of->cause, sizeof of->cause);
 }
 
@@ -88,7 +93,7 @@ void history_page_row(struct history_page *page, const struct event_row *row, co
     if (is_inside)
         add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
     if (is_inside || !of->due_ms)
-        history_row(&page->buckets[hash_job(of) % HISTORY_PAGE_BUCKETS].rows, row, source);
+        history_row(history_page_rows(page, of->job), row, source);
 }
 
 static const struct history_item *top_of(const struct history_page_bucket *bucket)

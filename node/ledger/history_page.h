@@ -38,6 +38,8 @@ struct history_page {
 struct history_page *history_page_new(int64_t since_ms, int64_t until_ms, uint32_t limit);
 void history_page_free(struct history_page *page); // accepts NULL
 
+// Returns the rows of the bucket to which the job belongs.
+struct history *history_page_rows(struct history_page *page, const char *job);
 // Adds a claim, result or skip record, like history_row().
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source);
 // Returns the time after which the page is complete. If it is below since_ms, the entire window is complete.

@@ -42,6 +42,9 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(290, struct control_request, folds_last),
     CODEC_ANY(730, struct control_request, unfinished),
     CODEC_ANY(731, struct control_request, root_ms),
+    CODEC_INSTANT(733, struct control_request, root_end_ms),
+    CODEC_INSTANT(734, struct control_request, active_ms),
+    CODEC_ID_OR_ZERO(735, struct control_request, cause),
     CODEC_ANY(465, struct control_request, with_spent),
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),

@@ -125,11 +125,17 @@ struct control_request {
     bool overview;
     bool tasks, chunks;
     uint32_t task;
-    bool owner_only; // for CONTROL_JOB: ask no other node, although the health may then be too good
-    bool with_spent; // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
-    bool folds_last; // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
-    bool unfinished; // for CONTROL_RUNS: only the newest run and those that have not ended
-    int64_t root_ms; // for CONTROL_RUNS: only the runs whose root has this time, or 0 for all
+    bool owner_only;   // for CONTROL_JOB: ask no other node, although the health may then be too good
+    bool with_spent;   // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
+    bool folds_last;   // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
+    bool unfinished;   // for CONTROL_RUNS: only the newest run and those that have not ended
+    struct hash cause; // for CONTROL_RUNS: only the runs with this cause, or zero for all
+    // The next three make CONTROL_RUNS search all history from `since_ms` up to `at_ms`, or up to now if that
+    // is 0. Only the runs whose root has the time `root_ms`, or a time from then to before `root_end_ms`. A
+    // run whose root has no time is found by 0 and by the time of its end, and may be listed for other times
+    // too.
+    int64_t root_ms, root_end_ms;
+    int64_t active_ms; // at least the runs that were due or have ended at this time or later
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };

@@ -539,6 +539,8 @@ static void optional_filter(struct wire *wire, struct message_query *query)
     WIRE_BYTES(wire, query->filter.node.b);
     WIRE_NUMBER(wire, query->filter.value, 8);
     WIRE_NUMBER(wire, query->known_digest, 8);
+    if (query->filter.kind == RUN_FILTER_ROOT)
+        WIRE_NUMBER(wire, query->filter.last, 8);
 }
 
 static void history_query(struct wire *wire, struct message_query *query)

@@ -13,7 +13,8 @@ enum run_filter_kind {
     RUN_FILTER_NODE,       // assigned to `node`
     RUN_FILTER_DUPLICATES, // executed more than once
     RUN_FILTER_UNFINISHED, // claimed, without an outcome
-    RUN_FILTER_ROOT,       // in a chain whose root has the time `value`
+    RUN_FILTER_ROOT,       // in a chain whose root has a time from `value` to `last`
+    RUN_FILTER_ACTIVE,     // due at the time `value` or later, or with a record from then on
     RUN_FILTER_IRREGULAR,  // anything but a calendar time with one claim and its success
     RUN_FILTER_TROUBLED,   // irregular, started late, or with more than `value` bytes of output
     RUN_FILTER_COUNT,
@@ -22,7 +23,7 @@ enum run_filter_kind {
 struct run_filter {
     enum run_filter_kind kind;
     struct node_id node;
-    int64_t value;
+    int64_t value, last;
 };
 
 #endif

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/cli/client/run_search.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/task_rows.h"
 #include "node/io/json/reply_json.h"
@@ -13,8 +14,6 @@
 
 enum {
     POLL_MS = 250,
-    ROW_COUNT_MAX = 1000,
-    RANGE_MS = 3600 * 1000,  // how long before the event the row that counts it as dropped can begin
     LAST_ROW_MS = 65 * 1000, // how long after the event's expiry that row can still be rewritten
 };
 
@@ -103,22 +102,30 @@ static int rank_of(const struct waiting *waiting, const struct listener *listene
     return listener->quiet_ms && row->due_ms >= at_ms + (int64_t)listener->quiet_ms;
 }
 
-static int wait_for_job(const struct waiting *waiting, const struct listener *listener)
+// Appends the rows that stand for the event to `found`, the best one last.
+static void find_rows(const struct waiting *waiting, const struct listener *listener, struct task_rows *found)
 {
-    const struct control_request request = {.kind = CONTROL_RUNS,
-                                            .job = listener->job,
-                                            .since_ms = stamp_wall_ms(waiting->event->stamp) - RANGE_MS,
-                                            .limit = ROW_COUNT_MAX};
-    for (int round = 0; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS; round++) {
-        CLEANUP(task_rows_deinit) struct task_rows found = {0};
-        struct control_reply reply;
-        int best = 1;
-        client_send(waiting->client, &request);
+    const int64_t at_ms = stamp_wall_ms(waiting->event->stamp);
+    const struct control_request requests[] = {
+        run_search_cause(listener->job, &waiting->id),
+        run_search_period(listener->job, at_ms, listener->quiet_ms ? 0 : at_ms)};
+    struct control_reply reply;
+    int best = 1;
+    for (size_t i = 0; i < COUNT_OF(requests) && best < 3; i++) {
+        client_send(waiting->client, &requests[i]);
         while (client_next(waiting->client, CONTROL_REPLY_RUN, &reply))
             if (rank_of(waiting, listener, &reply.is.run) >= best) { // newest first, so the oldest wins a tie
                 best = rank_of(waiting, listener, &reply.is.run);
-                task_rows_add(&found, &reply.is.run);
+                task_rows_add(found, &reply.is.run);
             }
+    }
+}
+
+static int wait_for_job(const struct waiting *waiting, const struct listener *listener)
+{
+    for (int round = 0; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS; round++) {
+        CLEANUP(task_rows_deinit) struct task_rows found = {0};
+        find_rows(waiting, listener, &found);
         if (waiting->client->end.exit_status != COMMAND_DONE &&
             waiting->client->end.exit_status != COMMAND_PARTIAL)
             return client_end(waiting->client);

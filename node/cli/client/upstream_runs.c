@@ -1,22 +1,12 @@
 #include "node/cli/client/upstream_runs.h"
 
 #include "node/calendar/join_window.h"
+#include "node/cli/client/run_search.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
 #include <string.h>
-
-enum {
-    ROW_COUNT_MAX = 1000, // runs of a job that are searched for a key
-    LATEST_COUNT = 32,    // size of a page that is sure to hold the latest run
-};
-
-static void request_runs(struct client *client, const char *job, int64_t until_ms, uint32_t limit)
-{
-    client_send(client, &(struct control_request){
-                            .kind = CONTROL_RUNS, .job = job, .until_ms = until_ms, .limit = limit});
-}
 
 // Describes the last run of a row.
 static struct upstream_result result_of(const struct control_run *row)
@@ -41,7 +31,9 @@ static struct upstream_result find_latest(struct client *client, const struct de
     struct control_reply reply;
     int64_t latest_ms = 0;
     for (size_t i = 0; i < trigger->job_count; i++) {
-        request_runs(client, trigger->jobs[i], until_ms, LATEST_COUNT);
+        struct control_request request = run_search_period(trigger->jobs[i], 0, until_ms);
+        request.limit = 1;
+        client_send(client, &request);
         while (client_next(client, CONTROL_REPLY_RUN, &reply))
             if (!reply.is.run.is_task && reply.is.run.last_due_ms > latest_ms) {
                 latest_ms = reply.is.run.last_due_ms;
@@ -105,7 +97,9 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
     for (size_t i = 0; i < ret->count; i++) {
         struct control_reply reply;
         snprintf(ret->items[i].job, NAME_JOB_SIZE, "%s", trigger->jobs[i]);
-        request_runs(client, is_named ? trigger->jobs[i] : "", query->until_ms, ROW_COUNT_MAX);
+        const struct control_request request = run_search_root(
+            is_named ? trigger->jobs[i] : "", ret->key.root.time_ms, ret->key.end_ms, query->until_ms);
+        client_send(client, &request);
         while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
             const struct control_run *row = &reply.is.run;
             ret->has_node_runs |= row->is_per_node && row->is_task && has_key(row, &ret->key);

@@ -192,7 +192,7 @@ void api_reply_tasks(struct api *api, const struct answer *answer, const struct 
 void api_split_history(const struct api *api, struct answer *answer);
 // Adds rows for the occurrences that have no record because this node cannot know whether they ran
 // (job/open_occurrences.h). Call after api_split_history() and before sorting.
-void api_add_open_rows(const struct api *api, struct answer *answer);
+void api_add_open_rows(const struct api *api, const struct answer *answer, struct history *history);
 // Like api_split_history, but also drops entries whose due time is outside (`after_ms`, `until_ms`].
 void api_clip_history(const struct api *api, struct history *history, int64_t after_ms, int64_t until_ms);
 // Marks the runs that are in progress, groups the tasks of each run, and sorts the history.
@@ -237,6 +237,7 @@ void api_logs_done(struct api *api, struct answer *answer);
 // Returns true if a run that a search has found may have output. The request then goes on with that run.
 bool api_logs_accept(struct api *api, struct answer *answer, const struct history_item *due);
 
+enum { API_SEARCH_MS = 45 * 1000 }; // time limit of a search; less than a client waits for a reply
 // Starts a search of the whole history (api_search.c). Returns false if the request has no filter for one.
 bool api_search(struct api *api, struct answer *answer, const struct control_request *request);
 // Offers a row of the current page. Returns false if that has ended the search; `answer` may then be freed.

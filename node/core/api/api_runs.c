@@ -15,7 +15,6 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    OFFLINE_SEARCH_MS = 2000, // time limit for finding the runs that lack only an offline node
     // Time limits for looking up the last runs of one job listing, for healthy and for unhealthy jobs
     LAST_RUN_HEALTHY_MS = 1500,
     LAST_RUN_UNHEALTHY_MS = 3000,
@@ -61,7 +60,10 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
                                  // exclude runs that are scheduled but not due yet
                                  .until_ms = api->self->wall_ms,
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
+                                 .cause = request->cause,
                                  .failed = request->failed};
+    if (!hash_is_zero(&request->cause))
+        query.kind = EFFECT_QUERY_CAUSE;
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     peer_query_fleet(api->ingest, answer, &query);
 }
@@ -70,12 +72,8 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 // there is none left. The answer says anyway that it is incomplete without that node.
 static bool query_offline_runs(struct api *api, struct answer *answer)
 {
-    if (!answer->search_end_ms)
-        answer->search_end_ms = api->self->now_ms + OFFLINE_SEARCH_MS;
-    const struct job *job = api->self->now_ms < answer->search_end_ms
-                                ? api_find_with_offline(api, answer, answer->searched)
-                                : NULL;
-    if (!job)
+    const struct job *job = api_find_with_offline(api, answer, answer->searched);
+    if (!job || api->self->now_ms - answer->began_ms >= API_SEARCH_MS)
         return false;
     snprintf(answer->searched, sizeof answer->searched, "%s", job->name);
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
@@ -143,7 +141,7 @@ void api_runs_done(struct api *api, struct answer *answer)
     if (!answer->run_prefix[0])
         history_merge(&answer->history, api_find_trigger, api);
     if (!answer->run_prefix[0])
-        api_add_open_rows(api, answer);
+        api_add_open_rows(api, answer, &answer->history);
     history_sort(&answer->history);
     if (answer->parent) {
         finish_last_run(api, answer);

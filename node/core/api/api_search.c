@@ -19,7 +19,6 @@
 enum {
     PAGE_LIMIT_MIN = BOUND(256, 4),
     PAGE_LIMIT_MAX = BOUND(4096, 8),
-    SEARCH_MS = 45 * 1000, // less than a client waits for a reply
 };
 
 bool api_search(struct api *api, struct answer *answer, const struct control_request *request)
@@ -29,15 +28,19 @@ bool api_search(struct api *api, struct answer *answer, const struct control_req
         return false;
     if (request->unfinished)
         filter->kind = RUN_FILTER_UNFINISHED;
-    else if (request->root_ms)
-        *filter = (struct run_filter){.kind = RUN_FILTER_ROOT, .value = request->root_ms};
+    else if (request->root_ms || request->root_end_ms)
+        *filter = (struct run_filter){.kind = RUN_FILTER_ROOT,
+                                      .value = request->root_ms,
+                                      .last = MAX_OF(request->root_ms, request->root_end_ms - 1)};
+    else if (request->active_ms)
+        *filter = (struct run_filter){.kind = RUN_FILTER_ACTIVE, .value = request->active_ms};
     else if (request->duplicates)
         filter->kind = RUN_FILTER_DUPLICATES;
     else if (answer->node[0] && fleet_find_node(api->fleet, request->node, &filter->node))
         filter->kind = RUN_FILTER_NODE;
     else
         return false;
-    api_window_page(api, answer, api->self->wall_ms, PAGE_LIMIT_MIN);
+    api_window_page(api, answer, request->at_ms ? request->at_ms : api->self->wall_ms, PAGE_LIMIT_MIN);
     return true;
 }
 
@@ -56,8 +59,10 @@ static void finish(struct api *api, struct answer *answer, int64_t from_ms)
 static bool is_wanted(struct api *api, const struct answer_search *search, const struct history_item *due)
 {
     struct api_row_texts texts;
-    if (search->filter.kind == RUN_FILTER_ROOT)
-        return ledger_root_of(&due->root, due->key.due_ms).time_ms == search->filter.value;
+    const int64_t root_ms = ledger_root_of(&due->root, due->key.due_ms).time_ms;
+    if (search->filter.kind == RUN_FILTER_ROOT && root_ms)
+        return root_ms <= search->filter.last &&
+               (due->count > 1 ? due->last_due_ms : root_ms) >= search->filter.value;
     if (search->filter.kind != RUN_FILTER_UNFINISHED || !search->seen.count)
         return true;
     const struct control_run row = api_run_row(api, due, &texts);
@@ -94,13 +99,13 @@ void api_search_page_done(struct api *api, struct answer *answer)
     answer->page = NULL;
     if (answer->next_ms <= 0)
         finish(api, answer, answer->since_ms);
-    else if (api->self->now_ms - answer->began_ms < SEARCH_MS)
+    else if (api->self->now_ms - answer->began_ms < API_SEARCH_MS)
         peer_query_fleet(api->ingest, answer, &query);
     else
         answer_close(api->answers, answer, 1,
                      "the history could not be searched within %d s; `katydid runs JOB --since TIME` "
                      "searches less of it",
-                     SEARCH_MS / 1000);
+                     API_SEARCH_MS / 1000);
 }
 
 // Returns true if the stores may have passed a match because of `node`: it is a namesake of the wanted node,

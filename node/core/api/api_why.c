@@ -552,7 +552,7 @@ void api_why_done(struct api *api, struct answer *answer)
 {
     api_split_history(api, answer);
     if (answer->stage == ANSWER_GATHERING)
-        api_add_open_rows(api, answer);
+        api_add_open_rows(api, answer, &answer->history);
     api_sort_history(api, answer, &answer->history);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {

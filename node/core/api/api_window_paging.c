@@ -70,6 +70,9 @@ static size_t sort_bucket(struct api *api, struct answer *answer)
     api_sort_history(api, answer, bucket);
     if (answer->search.filter.kind) {
         history_merge(bucket, api_find_trigger, api);
+        if (answer->search.filter.kind == RUN_FILTER_ACTIVE && answer->job[0] &&
+            bucket == history_page_rows(answer->page, answer->job))
+            api_add_open_rows(api, answer, bucket);
         history_sort(bucket);
     }
     return count;

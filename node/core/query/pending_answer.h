@@ -210,10 +210,8 @@ struct answer {
     struct history_end history_end; // the latest that any node has reported
     bool has_later_runs;            // for a WHY request: the runs after `at_ms` were queried too
     int64_t since_ms;               // for a RUNS request: the start of the requested period, or 0
-    // For a RUNS request for failures: the last job whose runs were searched for offline nodes, and the
-    // monotonic time after which no further job is
+    // For a RUNS request for failures: the last job whose runs were searched for offline nodes
     char searched[NAME_JOB_SIZE];
-    uint64_t search_end_ms;
     bool reaches_end; // the answer would have gone on past history_end
     // Owned. Collects the runs instead of `history` if the client asked for the runs in a time window. The
     // current page holds the runs after at_ms.

@@ -40,6 +40,18 @@ int32_t run_seek_node_tag(const struct node_id *node)
     return (int32_t)(bytes_load(node->b, 3) >> 1) | 1;
 }
 
+// Returns true if the current row may belong to a run with a root in the filter's period.
+static bool root_may_match(const struct run_filter *filter, sqlite3_stmt *row, const struct series *series)
+{
+    const int64_t root_ms = sqlite3_column_int64(row, ROOT);
+    if (root_ms)
+        return filter->value <= root_ms && root_ms <= filter->last;
+    if (hash_is_zero(&series->first.cause)) // a due time is its own root
+        return filter->value <= series->last_ms && series->first.due_ms <= filter->last;
+    const int64_t latest_ms = MAX_OF(series->last_ms, sqlite3_column_int64(row, AT));
+    return !filter->value || (filter->value <= latest_ms && series->first.due_ms <= filter->last);
+}
+
 // Returns true if the current row may match, whatever other items its runs have.
 static bool item_may_match(const struct run_filter *filter, sqlite3_stmt *row, const struct series *series)
 {
@@ -49,8 +61,9 @@ static bool item_may_match(const struct run_filter *filter, sqlite3_stmt *row, c
         return !node || node == run_seek_node_tag(&filter->node) ||
                (!node_id_is_zero(target) && !spread_task_of(target).number);
     if (filter->kind == RUN_FILTER_ROOT)
-        return !node || sqlite3_column_int64(row, ROOT) == filter->value ||
-               (series->first.due_ms <= filter->value && filter->value <= series->last_ms);
+        return !node || root_may_match(filter, row, series);
+    if (filter->kind == RUN_FILTER_ACTIVE)
+        return MAX_OF(series->last_ms, sqlite3_column_int64(row, AT)) >= filter->value;
     if (filter->kind == RUN_FILTER_TROUBLED && (!node || sqlite3_column_int64(row, LATE) >= RUN_LATE_MS ||
                                                 sqlite3_column_int64(row, OUTPUT) > filter->value))
         return true;

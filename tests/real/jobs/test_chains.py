@@ -47,6 +47,14 @@ class OneNode(fleet_case.FleetCase):
         self.assertIn("flaky has a pending retry", self.node.run("set", "flaky", "--timeout", "1m").stderr)
         self.assertIn("flaky had a pending retry", self.node.run("rm", "flaky").stderr)
 
+    def test_backfill_is_found_page_by_page(self):
+        self.node.run("apply", *fleet.USER, "-", stdin=job_file(("a", "daily: '12:00', zone: UTC")))
+        period = ("--from", "2020-01-01T00:00:00Z", "--until", "2020-10-27T00:00:00Z")
+        self.assertEqual(self.node.ask("run", "a", *period)["count"], 300)
+        fleet.wait_until(lambda: sum(bar["what"] == "ran" for bar in self.node.ask("timeline")["items"]) == 300, 120,
+                         "the timeline shows all runs")
+        self.assertEqual(self.node.ask("run", "a", *period[:3], "2020-10-29T00:00:00Z", "--missing")["count"], 2)
+
     def test_default_key_follows_the_upstream_jobs(self):
         text = job_file(("mixed", "after: {jobs: [prune, early]}"),
                         ("late", "daily: '00:15', zone: Europe/Berlin"), ("early", "daily: '23:30', zone: Europe/Berlin"),

@@ -10,6 +10,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/queues.h"
+#include "node/cli/client/run_search.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/commands.h"
@@ -46,14 +47,11 @@ enum {
     FIND_BACK_MS = 24 * 3600 * 1000, // older upstream runs are not considered
     // A time given by the user also matches runs that were due up to a minute later
     FIND_AFTER_MS = 60 * 1000,
-    FIND_COUNT_MAX = 2000,
 };
 
-// Returns the run of `job` that was due at `at_ms`, or else the last run that was due before that time.
-static struct why_upstream find_run(struct client *client, const char *job, int64_t at_ms)
+// Returns the run that was due at `at_ms`, or else the last one that the request finds.
+static struct why_upstream find_run(struct client *client, struct control_request request, int64_t at_ms)
 {
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = job, .since_ms = at_ms - FIND_BACK_MS, .limit = FIND_COUNT_MAX};
     struct control_reply reply;
     struct why_upstream last = {0};
     bool has_exact = false;
@@ -71,7 +69,7 @@ static struct why_upstream find_run(struct client *client, const char *job, int6
                                      .status = run_status_of_reply(run),
                                      .due_ms = is_exact ? at_ms : run->last_due_ms,
                                      .ended_ms = run_reply_is_retrying(run) ? 0 : run->ended_ms};
-        snprintf(last.job, sizeof last.job, "%s", job);
+        snprintf(last.job, sizeof last.job, "%s", request.job);
         reason_copy(last.reason.packed, sizeof last.reason.packed, run->reason);
     }
     return last;
@@ -86,7 +84,11 @@ static int64_t upstream_time_ms(const struct why_upstream *upstream)
 static void consider_upstream(struct client *client, const struct definition_trigger *trigger,
                               const char *job, int64_t at_ms, struct why_upstream *best)
 {
-    struct why_upstream last = find_run(client, job, at_ms);
+    struct why_upstream last = find_run(client, run_search_period(job, at_ms, at_ms + FIND_AFTER_MS), at_ms);
+    struct control_request earlier = run_search_period(job, at_ms - FIND_BACK_MS, at_ms);
+    earlier.limit = 1;
+    if (!last.is_found)
+        last = find_run(client, earlier, at_ms);
     bool is_blocking = last.is_found && (last.status == LEDGER_OPEN || !upstream_fits(trigger, last.status));
     last.wanted = trigger->outcome;
     if (is_blocking && (!best->is_found || upstream_time_ms(&last) > upstream_time_ms(best)))

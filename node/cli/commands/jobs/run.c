@@ -10,6 +10,7 @@
 #include "node/calendar/instant.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/run_ref.h"
+#include "node/cli/client/run_search.h"
 #include "node/cli/command_line_parser.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
@@ -68,7 +69,6 @@ int run_request_now(struct session *session, uint64_t within_ms, struct record_i
 // ---- run --from --until: backfill the due times of a past range ----
 
 enum {
-    ROW_COUNT_MAX = 10000, // maximum number of runs examined for --missing
     RANGE_COUNT_MAX = 100, // one backfill may request at most this many separate ranges of due times
 };
 
@@ -180,12 +180,12 @@ static int refuse_partly_done(const char *job, const struct backfill *backfill)
 // Implements --missing: deselects the due times that already have a successful run.
 static int find_missing(struct client *client, const char *job, struct backfill *backfill)
 {
-    const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = job, .since_ms = backfill->from_ms, .limit = ROW_COUNT_MAX};
+    // A retry is listed under its own time, not under the due time that it repeats.
+    const struct control_request request =
+        run_search_period(job, backfill->from_ms, backfill->is_at_most_once ? 0 : backfill->until_ms);
     struct control_reply reply;
-    size_t rows = 0;
     client_send(client, &request);
-    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_task)
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
         skip_succeeded(backfill, &reply.is.run);
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
@@ -196,9 +196,6 @@ static int find_missing(struct client *client, const char *job, struct backfill 
     if (reason_code(client->end.history_end))
         return print_failure("cannot tell which runs are missing; use a later --from: %s",
                              reason_text(client->end.history_end).text);
-    if (rows >= ROW_COUNT_MAX)
-        return print_failure(
-            "there are too many runs since --from to search for the missing ones; use a later --from");
     return refuse_partly_done(job, backfill);
 }
 

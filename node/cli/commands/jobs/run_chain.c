@@ -1,6 +1,7 @@
 #include "node/cli/commands/jobs/run_chain.h"
 
 #include "node/cli/client/job_graph.h"
+#include "node/cli/client/run_search.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/output/print.h"
 #include "node/io/json/reply_json.h"
@@ -16,7 +17,6 @@
 
 enum {
     POLL_NS = 200 * 1000 * 1000,
-    ROW_COUNT_MAX = 200,   // latest runs of a job that are searched for the expected one
     RESUME_MS = 5000,      // time for a retry to reopen a run whose task was skipped
     STEP_COUNT_MAX = 1000, // ends a dependency cycle, which concurrent edits can create
 };
@@ -99,8 +99,10 @@ static bool find_row(struct client *client, const struct step *step, struct cont
     const struct ledger_occurrence *occurrence = &step->occurrence;
     struct control_reply reply;
     bool is_found = false;
-    client_send(client, &(struct control_request){
-                            .kind = CONTROL_RUNS, .job = occurrence->job, .limit = ROW_COUNT_MAX});
+    const struct control_request request =
+        ledger_root_is_zero(&step->resumed) ? run_search_cause(occurrence->job, &occurrence->cause)
+                                            : run_search_root(occurrence->job, step->resumed.time_ms, 0, 0);
+    client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
         const bool is_resumed =

@@ -1,4 +1,5 @@
 // scenario_history_search.c - filters and counts cover the whole history without transferring it.
+#include "node/core/core_state.h"
 #include "node/ledger/run_outcome.h"
 #include "tests/sim/world/scenario.h"
 
@@ -6,6 +7,7 @@ struct found {
     uint64_t row_count, ok_count, duplicate_count, open_count, log_count;
     uint64_t copy_count; // of the successes
     int64_t oldest_ms;
+    struct hash oldest_cause;
     uint64_t bytes; // between all nodes, meanwhile
 };
 
@@ -26,6 +28,7 @@ static void visit(const struct control_reply *reply, void *context)
     found->copy_count += outcome == LEDGER_OK ? reply->is.run.copies : 0;
     found->duplicate_count += reply->is.run.is_duplicate;
     found->oldest_ms = reply->is.run.due_ms;
+    found->oldest_cause = reply->is.run.cause;
 }
 
 static struct found ask(struct sim *sim, struct control_request request)
@@ -34,7 +37,7 @@ static struct found ask(struct sim *sim, struct control_request request)
     request.kind = request.kind ? request.kind : CONTROL_RUNS;
     request.job = request.job ? request.job : "";
     request.run = "";
-    request.limit = 10000;
+    request.limit = request.limit ? request.limit : 10000;
     scenario_request(sim->nodes[0], &request, visit, &found);
     found.bytes = sim->net->stream_bytes - found.bytes;
     return found;
@@ -115,12 +118,73 @@ static void slow_count_is_awaited_while_it_makes_progress(void **state)
     scenario_end(sim);
 }
 
+static void runs_are_found_by_key_behind_20000_others(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(4, 1, "2026-09-22 10:00:00");
+    const char *const job = "main/beat";
+    const int64_t first_ms = sim->nodes[0]->core->self.wall_ms / 1000 * 1000 + 60000;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat",
+                                                     .every_ms = SECONDS(1),
+                                                     .not_before_ms = first_ms,
+                                                     .work = {"for=1"}});
+    scenario_run_now(sim->nodes[0], "beat");
+    sim_run(sim, SECONDS(20100));
+    (void)scenario_pause(sim->nodes[0], "beat");
+    sim_run(sim, MINUTES(1));
+
+    const struct found all = ask(sim, (struct control_request){.active_ms = 1, .limit = UINT32_MAX});
+    assert_in_range(all.ok_count, 20000, 20100);
+    assert_int_equal(all.ok_count, scenario_starts(sim, "beat"));
+    const struct found manual = ask(sim, (struct control_request){.job = job, .cause = all.oldest_cause});
+    assert_int_equal(manual.row_count, 1);
+    assert_int_equal(manual.oldest_ms, all.oldest_ms);
+
+    const int64_t from_ms = first_ms + 5000, to_ms = from_ms + 3000 * 1000;
+    assert_int_equal(
+        ask(sim, (struct control_request){.job = job, .root_ms = from_ms, .root_end_ms = to_ms}).ok_count,
+        3000);
+    struct control_request period = {.job = job, .since_ms = from_ms, .active_ms = from_ms, .at_ms = to_ms};
+    assert_int_equal(ask(sim, period).ok_count, 3001);
+    period.limit = 1;
+    assert_int_equal(ask(sim, period).oldest_ms, to_ms);
+    scenario_end(sim);
+}
+
+// The 25 queries take more than 20 seconds.
+static void runs_that_lack_an_offline_node_are_found_on_a_slow_disk(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 3, "2026-09-22 10:00:00");
+    char names[25][2] = {""};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        names[i][0] = (char)('a' + i);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = names[i],
+                                                         .every_ms = HOURS(1),
+                                                         .anchor_ms = 600000,
+                                                         .spread = DEFINITION_SPREAD_ALL});
+    }
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, MINUTES(15));
+    sim->nodes[1]->disk.min_ms = sim->nodes[1]->disk.max_ms = 900;
+    struct sim_answer *answer = sim_client_send(
+        sim, sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "", .run = "", .failed = true, .limit = 100});
+    sim_run(sim, MINUTES(1));
+    assert_true(answer->is_done);
+    assert_int_equal(answer->count, 2 * COUNT_OF(names)); // each run, and its missing task
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_runs_are_found_and_counted),
         cmocka_unit_test(unfinished_run_is_found_behind_ranges_of_later_ones),
         cmocka_unit_test(slow_count_is_awaited_while_it_makes_progress),
+        cmocka_unit_test(runs_are_found_by_key_behind_20000_others),
+        cmocka_unit_test(runs_that_lack_an_offline_node_are_found_on_a_slow_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
