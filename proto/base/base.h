@@ -81,5 +81,7 @@ void *base_find(const struct base_column *column, size_t count, const void *key,
 #define GROW(array, wanted, capacity) ((array) = base_grow((array), &(capacity), (wanted), sizeof *(array)))
 // Appends an uninitialized element to a dynamic array and returns a pointer to it.
 #define APPEND(array, count, capacity) (GROW(array, (count) + 1, capacity), &(array)[(count)++])
+// Returns `pointer`, after setting it to a new zeroed object if it was NULL.
+#define ON_DEMAND(pointer) ((pointer) ? (pointer) : ((pointer) = base_alloc(1, sizeof *(pointer))))
 
 #endif

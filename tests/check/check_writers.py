@@ -20,7 +20,7 @@ WRITERS = {
     "cursor": ["node/core/job/schedule_cursor.c"],
     "trigger_state": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
     "trigger_state.behind_ms": ["node/core/scheduler/concurrency_policy.c"],
-    "trigger_drops": ["node/core/triggers/dropped_causes.c"],
+    "trigger_state.drops": ["node/core/triggers/dropped_causes.c"],
     "job.backlog": ["node/core/backlog/backlog.c"],
     "trigger_fill_in": ["node/core/triggers/interval_fill_in.c"],
     "job": ["node/core/job/jobs.c", "node/core/ingest/job_compile.c"],
@@ -44,8 +44,8 @@ WRITERS = {
     "job_ranking": ["node/core/job/owner_ranking.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_saved_state.c"],
     "job_late_claims": ["node/core/ingest/late_claims.c"],
-    "job_outcomes": ["node/core/job/job_outcomes.c"],
-    "job_reported": ["node/core/api/api.c"],
+    "job.outcomes": ["node/core/job/job_outcomes.c"],
+    "job.reported": ["node/core/job/job_outcomes.c"],
     "job_health": ["node/core/alerts/job_health.c", "node/core/alerts/health_report.c"],
 }
 # Not checked: this file assigns a whole temporary struct job that stands in for a retired schedule.

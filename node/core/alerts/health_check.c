@@ -152,7 +152,7 @@ static int64_t next_retry_ms(const struct schedule *schedule, const struct job *
 static void add_former_tasks(const struct schedule *schedule, const struct job *job,
                              struct health_summary *summary)
 {
-    const struct job_outcomes *outcomes = &job->outcomes;
+    const struct job_outcomes *outcomes = outcomes_of(job);
     for (size_t i = 0; i < outcomes->node_count; i++)
         if (outcomes->nodes[i].good_ms >= summary->bad_ms)
             summary->bad_ms = 0;
@@ -171,7 +171,7 @@ static void add_former_tasks(const struct schedule *schedule, const struct job *
 
 static struct health_summary summarize(const struct schedule *schedule, const struct job *job)
 {
-    const struct job_outcomes *outcomes = &job->outcomes;
+    const struct job_outcomes *outcomes = outcomes_of(job);
     const bool is_outage = outcomes->outage.due_ms > outcomes->failure.due_ms && !may_sleep(schedule, job);
     const struct job_last *bad = is_outage ? &outcomes->outage : &outcomes->failure;
     struct health_summary summary = {.state = HEALTH_OK,
@@ -242,8 +242,8 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
     struct health_summary *summary = &ret->summary;
     const struct job_node_outcomes *latest = NULL;
     size_t count = 0;
-    for (size_t i = 0; i < job->outcomes.node_count; i++) {
-        const struct job_node_outcomes *each = &job->outcomes.nodes[i];
+    for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
+        const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
         const struct directory_node *node = each->failure.due_ms > each->good_ms
                                                 ? directory_find(&schedule->self->directory, &each->node)
                                                 : NULL;
@@ -272,7 +272,7 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
 static void check_unstarted(const struct schedule *schedule, const struct job *job,
                             struct health_summary *summary)
 {
-    const struct job_last *bad = &job->outcomes.outage;
+    const struct job_last *bad = &outcomes_of(job)->outage;
     bool is_owed = false;
     if (!bad->due_ms || summary->state >= HEALTH_FAILED)
         return;
@@ -342,7 +342,7 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     const bool is_asleep = job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job);
     if (!is_asleep && (is_owner || audience == HEALTH_FOR_CLIENT) &&
         find_problem(schedule, job, &ret->problem)) {
-        const bool has_failed = job->outcomes.failure.due_ms > summary->good_ms;
+        const bool has_failed = outcomes_of(job)->failure.due_ms > summary->good_ms;
         summary->state = HEALTH_PROBLEM;
         summary->since_ms = affected_ms(schedule, job, summary);
         summary->is_outage = !has_failed && (outcomes_is_outage(ret->problem.packed) ||

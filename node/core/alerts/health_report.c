@@ -249,7 +249,7 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
 static bool needs_check(const struct schedule *schedule, const struct job *job)
 {
     const struct job_health *own = &job->health;
-    const struct job_outcomes *outcomes = &job->outcomes;
+    const struct job_outcomes *outcomes = outcomes_of(job);
     const bool has_turn = (job->index + schedule->self->now_ms / 1000) % CHECK_INTERVAL_S == 0;
     if (schedule->sources->health.is_repeating || own->is_unreported ||
         (own->open_ms && MAX_OF(outcomes->good_ms, outcomes->served_ms) >= own->open_ms &&
@@ -265,7 +265,7 @@ static void note_changes(const struct schedule *schedule, struct job *job,
                          const struct health_summary *summary)
 {
     struct job_health *own = &job->health;
-    const int64_t bad_ms = MAX_OF(job->outcomes.failure.due_ms, job->outcomes.outage.due_ms);
+    const int64_t bad_ms = MAX_OF(outcomes_of(job)->failure.due_ms, outcomes_of(job)->outage.due_ms);
     const bool is_bad = health_is_bad(summary->state) && summary->since_ms,
                was_bad = health_is_bad(own->state);
     const bool is_resolved =
@@ -290,7 +290,7 @@ static void note_changes(const struct schedule *schedule, struct job *job,
 
 static bool can_report(const struct schedule *schedule, const struct job *job)
 {
-    const uint64_t old_ms = job->outcomes.old_failure_ms;
+    const uint64_t old_ms = outcomes_of(job)->old_failure_ms;
     return job->row && !job->spec.is_paused && (job->health.is_read || !health_is_responsible(job)) &&
            !job->health.wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS) &&
            worker_may_speak(schedule->jobs, &schedule->self->id, MESSAGE_HEALTH, job->name);
@@ -304,7 +304,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (own->wait_s)
         own->wait_s--;
     // Skip records may have pushed a failure out of the history that was loaded at the start.
-    if (job->outcomes.last.status == LEDGER_SKIPPED && !job->outcomes.good_ms && is_responsible(job))
+    if (outcomes_of(job)->last.status == LEDGER_SKIPPED && !outcomes_of(job)->good_ms && is_responsible(job))
         (void)health_report_load(schedule, job);
     recall_offline_nodes(schedule, job);
     if (!health->channel_count || !job->row || job->spec.is_paused)

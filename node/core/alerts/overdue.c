@@ -44,7 +44,8 @@ static int64_t default_grace_ms(const struct search *search)
             period_ms = MIN_OF(period_ms, own_ms);
     }
     const uint64_t duration_ms =
-        job->spec.is_service ? 0 : MAX_OF(definition->length_ms, (uint64_t)job->outcomes.estimate.mean_ms);
+        job->spec.is_service ? 0
+                             : MAX_OF(definition->length_ms, (uint64_t)outcomes_of(job)->estimate.mean_ms);
     return MAX_OF(period_ms, (int64_t)OVERDUE_GRACE_MS_MIN) +
            (int64_t)(definition->wait_limit_ms + OVERDUE_DURATION_COUNT * duration_ms);
 }
@@ -100,7 +101,7 @@ static void add(struct search *search, int64_t since_ms, const char *cause)
 // Returns the time from which a run that has not started is owed.
 static int64_t owed_ms(const struct search *search, int64_t since_ms)
 {
-    return MAX_OF(since_ms, search->job->outcomes.progress_ms);
+    return MAX_OF(since_ms, outcomes_of(search->job)->progress_ms);
 }
 
 // --- runs on this node ---
@@ -177,7 +178,7 @@ static int64_t blackout_until_ms(const struct trigger_state *state, int64_t at_m
 static void find_skipped(struct search *search)
 {
     const struct job *job = search->job;
-    const struct job_skips *skips = &job->outcomes.skips;
+    const struct job_skips *skips = &outcomes_of(job)->skips;
     const int64_t since_ms = owed_ms(search, skips->first_ms);
     if (!skips->first_ms || !is_late_by_records(search, since_ms) ||
         skips->last_ms < MAX_OF(jobs_resumed_ms(job), services_up_since_ms(search->schedule->jobs, job)))
@@ -240,7 +241,7 @@ static void find_unclaimed(struct search *search, int64_t up_since_ms)
     const struct job *job = search->job;
     const struct attempt_table *table = &job->attempts;
     int64_t after_ms =
-        MAX_OF(MAX_OF(up_since_ms, search->view->since_ms), owed_ms(search, job->outcomes.last.due_ms));
+        MAX_OF(MAX_OF(up_since_ms, search->view->since_ms), owed_ms(search, outcomes_of(job)->last.due_ms));
     after_ms = MAX_OF(after_ms, table->count ? table->items[table->count - 1].key.due_ms : 0);
     if (!is_late(search, after_ms))
         return;
@@ -261,7 +262,7 @@ static void find_open_join(struct search *search)
         wait.due_ms > search->wall_ms)
         return;
     const struct job *upstream = jobs_find(search->schedule->jobs, wait.upstream);
-    const struct estimate *usual = &upstream->outcomes.estimate;
+    const struct estimate *usual = &outcomes_of(upstream)->estimate;
     const int64_t since_ms = MAX_OF(wait.since_ms, wait.due_ms);
     const int64_t run_ms = usual->ended_ms || wait.has_window
                                ? OVERDUE_DURATION_COUNT * (int64_t)usual->mean_ms
@@ -269,7 +270,7 @@ static void find_open_join(struct search *search)
     if (is_late_by_records(search, since_ms + (search->job->spec.expect_within_ms ? 0 : run_ms)) &&
         !upstream->spec.is_paused &&
         MAX_OF(jobs_resumed_ms(upstream), jobs_resumed_ms(search->job)) < wait.since_ms &&
-        search->job->outcomes.served_ms < since_ms &&
+        outcomes_of(search->job)->served_ms < since_ms &&
         !(upstream->trigger_count && blackout_until_ms(upstream->triggers, wait.since_ms)))
         add(search, since_ms, reason_make(REASON_OVERDUE_JOIN, wait.upstream).packed);
 }
@@ -282,12 +283,13 @@ static void find_offline_task(struct search *search)
     const struct jobs *jobs = search->schedule->jobs;
     const struct job *job = search->job;
     const struct members *members = gossip_members(fleet->gossip);
-    for (size_t i = 0; job->outcomes.served_ms && i < members->count; i++) {
+    for (size_t i = 0; outcomes_of(job)->served_ms && i < members->count; i++) {
         const struct node_id *id = &members->nodes[i]->id;
         if (fleet_state_of(fleet, id) != FLEET_DEAD || fleet_may_sleep(fleet, id))
             continue;
         const int64_t since_ms = search->wall_ms - (int64_t)fleet_silent_ms(fleet, id);
-        if (job->outcomes.served_ms < since_ms || !is_late(search, since_ms) || !jobs_runs_on(jobs, job, id))
+        if (outcomes_of(job)->served_ms < since_ms || !is_late(search, since_ms) ||
+            !jobs_runs_on(jobs, job, id))
             continue;
         const struct definition *definition = jobs_definition(jobs, job);
         if (!due_count_kind(definition, DEFINITION_FILE) && !due_count_kind(definition, DEFINITION_BOOT) &&

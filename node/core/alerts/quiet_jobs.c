@@ -32,17 +32,17 @@ static bool has_unfinished_runs(const struct job *job)
         if (run_task_may_be_open(&job->attempts.items[i]))
             return true;
     return job->pending.count || job->run_count || job->backlog || job->open ||
-           job->reported.summary.retry_ms;
+           outcomes_reported(job)->summary.retry_ms;
 }
 
 // A failure counts for a day even if a success followed, because other nodes may not know of the success.
 static bool has_had_trouble(const struct jobs *jobs, const struct job *job)
 {
-    const struct job_outcomes *outcomes = &job->outcomes;
+    const struct job_outcomes *outcomes = outcomes_of(job);
     const int64_t bad_ms = MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms);
     return bad_ms > MIN_OF(outcomes->good_ms, jobs->self->wall_ms - ALERT_REMINDER_MS) ||
            outcomes->skips.first_ms || outcomes->unsummarized_ms || outcomes->node_count ||
-           health_is_bad(job->reported.summary.state);
+           health_is_bad(outcomes_reported(job)->summary.state);
 }
 
 // Returns the trigger's first due time that may become overdue, INT64_MAX if none, or 0 if it is not known.
@@ -52,7 +52,7 @@ static int64_t first_due_ms(const struct jobs *jobs, const struct job *job, cons
     if (fixed_delay_is(state) || !state->compiled || state->cursor.decided_ms > after_ms)
         return 0;
     if (health_is_responsible(job) || job->evidence.replica_ms) // other nodes get no records
-        after_ms = MIN_OF(after_ms, MAX_OF(state->cursor.decided_ms, job->outcomes.last.due_ms));
+        after_ms = MIN_OF(after_ms, MAX_OF(state->cursor.decided_ms, outcomes_of(job)->last.due_ms));
     return due_next(state->compiled, after_ms, &due_ms) ? due_ms : INT64_MAX;
 }
 

@@ -161,17 +161,7 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
         return;
     if (health_is_bad(latest->summary.state) || latest->summary.retry_ms)
         jobs_wake(api->jobs, job);
-    struct job_reported *reported = &job->reported;
-    const uint8_t before = reported->summary.state;
-    if (!is_in_use(api, reported->query))
-        reported->summary = (struct health_summary){0};
-    const bool wins = health_merge(&reported->summary, &latest->summary, job->spec.is_per_node);
-    if (wins) {
-        free(reported->problem);
-        reported->problem = latest->problem[0] ? base_copy_text(latest->problem) : NULL;
-    }
-    if (wins || latest->summary.state == before)
-        reported->query = MAX_OF(reported->query, query);
+    outcomes_add_report(job, latest, query, !is_in_use(api, outcomes_reported(job)->query));
 }
 
 static void finish_query(struct api *api, struct answer *answer)

@@ -13,15 +13,16 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job,
 {
     struct api_job_state state = {0};
     struct health_summary *summary = &state.health.summary;
-    struct health_summary reported = job->reported.summary;
+    struct health_summary reported = outcomes_reported(job)->summary;
     health_check_job(api->ingest->schedule, job, HEALTH_FOR_CLIENT, &state.health);
-    if (job->reported.query < query) // an earlier outcome is still better than none
+    if (outcomes_reported(job)->query < query) // an earlier outcome is still better than none
         reported = (struct health_summary){.last_ms = reported.last_ms, .last_status = reported.last_status};
     // A problem that this node sees for itself is not replaced, except by a circuit breaker's pause, of which
     // only the owner knows. A pause that the sender had not seen yet excuses any run.
-    const bool keeps_own =
-        job->spec.is_paused || (summary->state == HEALTH_ASLEEP && !reported.offline_failed_count) ||
-        (summary->state == HEALTH_PROBLEM && reason_code(job->reported.problem) != REASON_SELF_PAUSED);
+    const bool keeps_own = job->spec.is_paused ||
+                           (summary->state == HEALTH_ASLEEP && !reported.offline_failed_count) ||
+                           (summary->state == HEALTH_PROBLEM &&
+                            reason_code(outcomes_reported(job)->problem) != REASON_SELF_PAUSED);
     if (keeps_own)
         reported.state = HEALTH_UNKNOWN;
     else if (reported.state == HEALTH_PAUSED || reported.state == HEALTH_ASLEEP)
@@ -29,8 +30,8 @@ struct api_job_state api_job_state(const struct api *api, const struct job *job,
     state.is_reported = health_merge(summary, &reported, job->spec.is_per_node) && reported.state;
     if (state.is_reported || !health_is_bad(summary->state))
         state.health.problem.packed[0] = '\0';
-    if (state.is_reported && health_is_bad(summary->state) && job->reported.problem)
-        reason_append(&state.health.problem, job->reported.problem);
+    if (state.is_reported && health_is_bad(summary->state) && outcomes_reported(job)->problem)
+        reason_append(&state.health.problem, outcomes_reported(job)->problem);
     if (summary->state == HEALTH_UNKNOWN) // no node has anything bad to say
         summary->state = HEALTH_OK;
     state.is_paused = job->spec.is_paused || reason_code(state.health.problem.packed) == REASON_SELF_PAUSED;

@@ -29,6 +29,7 @@
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/transport/link_monitor.h"
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -105,8 +106,7 @@ static bool has_active_trigger(const struct job *job)
 {
     for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
          state++)
-        if (state->join || state->warning || state->fill_in.next_ms ||
-            state->drops.range.count > state->drops.range.written_count ||
+        if (state->join || state->warning || state->fill_in.next_ms || dropped_is_unwritten(state) ||
             (state->blackout && state->blackout->range.count))
             return true;
     return job->events.awaits_boot || job->spec.has_alert_trigger;
@@ -129,7 +129,7 @@ static uint64_t rest_ms(const struct core *core, const struct job *job)
 {
     if (has_active_trigger(job) || is_changing_hands(job) || has_open_runs(job) || job->suspension ||
         job->path_warning || (job->spec.fanout_kind && core->schedule.remote.unreachable_count) ||
-        evidence_may_improve(job) || job->outcomes.progress_ms > core->self.wall_ms - RECENT_MS)
+        evidence_may_improve(job) || outcomes_of(job)->progress_ms > core->self.wall_ms - RECENT_MS)
         return 0;
     // Jobs that were woken together spread out again
     return MIN_OF(health_report_rest_ms(&core->schedule, job),

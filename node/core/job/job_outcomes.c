@@ -8,6 +8,7 @@
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
+#include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 
 #include <stdlib.h>
@@ -17,13 +18,69 @@ enum {
     OLD_MS = 60 * 1000,   // a record that arrives this long after it was written is part of older history
 };
 
+struct job_run_status { // what one record says about a run
+    struct attempts_key key;
+    int64_t due_ms; // the time by which outcomes are ordered
+    enum ledger_status status;
+};
+
+struct outcomes_seen {
+    struct job_outcomes facts;
+    // The latest failed attempt that was to be retried, and the latest record that ended a run. They give the
+    // outcome of a run that is read from disk, in whichever order its records arrive.
+    struct job_run_status *retried, *ended; // owned; NULL if there is none
+};
+
+struct outcomes_heard {
+    struct job_reported facts;
+};
+
+const struct job_outcomes *outcomes_of(const struct job *job)
+{
+    static const struct job_outcomes none;
+    return job->outcomes ? &job->outcomes->facts : &none;
+}
+
+const struct job_reported *outcomes_reported(const struct job *job)
+{
+    static const struct job_reported none;
+    return job->reported ? &job->reported->facts : &none;
+}
+
 void outcomes_reset(struct job *job)
 {
-    free(job->outcomes.skips.reason);
-    free(job->outcomes.nodes);
-    free(job->outcomes.retried);
-    free(job->outcomes.ended);
-    job->outcomes = (struct job_outcomes){0};
+    if (job->outcomes) {
+        free(job->outcomes->facts.skips.reason);
+        free(job->outcomes->facts.nodes);
+        free(job->outcomes->retried);
+        free(job->outcomes->ended);
+    }
+    free(outcomes_reported(job)->problem);
+    free(job->outcomes);
+    free(job->reported);
+    job->outcomes = NULL;
+    job->reported = NULL;
+}
+
+void outcomes_add_report(struct job *job, const struct message_health *report, uint64_t query, bool is_first)
+{
+    struct job_reported *reported = &ON_DEMAND(job->reported)->facts;
+    const uint8_t before = reported->summary.state;
+    if (is_first)
+        reported->summary = (struct health_summary){0};
+    const bool wins = health_merge(&reported->summary, &report->summary, job->spec.is_per_node);
+    if (wins) {
+        free(reported->problem);
+        reported->problem = report->problem[0] ? base_copy_text(report->problem) : NULL;
+    }
+    if (wins || report->summary.state == before)
+        reported->query = MAX_OF(reported->query, query);
+}
+
+static void update_last(struct job_last *last, enum ledger_status status, int64_t due_ms)
+{
+    if (due_ms >= last->due_ms)
+        *last = (struct job_last){due_ms, status};
 }
 
 bool outcomes_is_outage(const char *reason)
@@ -54,8 +111,8 @@ static void update_failure(struct job_last *bad, enum ledger_status status, int6
 
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
-    jobs_update_last(&outcomes->last, status, due_ms);
+    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    update_last(&outcomes->last, status, due_ms);
     if (status == LEDGER_OK)
         outcomes->good_ms = MAX_OF(outcomes->good_ms, due_ms);
     if (!ledger_status_is(status, LEDGER_IS_PROBLEM))
@@ -69,8 +126,8 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
 
 void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job, enum reason_code why)
 {
-    job->outcomes.unsummarized_why = why;
-    job->outcomes.unsummarized_ms = jobs->self->wall_ms;
+    ON_DEMAND(job->outcomes)->facts.unsummarized_why = why;
+    ON_DEMAND(job->outcomes)->facts.unsummarized_ms = jobs->self->wall_ms;
 }
 
 // --- skipped runs ---
@@ -151,7 +208,7 @@ static int64_t skip_time_ms(const struct ledger_skip *skip)
 static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,
                         int64_t written_ms)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
     if (ledger_status_is(status, LEDGER_IS_PROBLEM) && written_ms < jobs->self->wall_ms - OLD_MS &&
         due_ms > MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms))
         outcomes->old_failure_ms = jobs->self->now_ms;
@@ -182,7 +239,7 @@ static void keep_latest(struct job_run_status **latest, const struct job_run_sta
 // Notes a failed attempt that is to be retried. The record that ended its run may have arrived first.
 static void add_retried(struct job *job, struct job_run_status attempt)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct outcomes_seen *outcomes = ON_DEMAND(job->outcomes);
     struct job_run_status *ended = outcomes->ended;
     if (is_same_run(outcomes->retried, &attempt))
         outcomes->retried->status = MAX_OF(outcomes->retried->status, attempt.status);
@@ -197,7 +254,7 @@ static void add_retried(struct job *job, struct job_run_status attempt)
 // Notes the record that ends a run, and returns the outcome of that run.
 static enum ledger_status end_run(const struct jobs *jobs, struct job *job, struct job_run_status last)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct outcomes_seen *outcomes = ON_DEMAND(job->outcomes);
     const struct attempts_row *due =
         last.status == LEDGER_OK ? NULL : attempts_find(&job->attempts, &last.key);
     const enum ledger_status known =
@@ -221,7 +278,7 @@ static int64_t result_time_ms(const struct ledger_result *result)
 
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
     if (result->is_summary) // each node reports on its own run
         return;
     const uint32_t last = result->count - 1;
@@ -267,13 +324,14 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
     const enum ledger_status status = end_run(jobs, job, (struct job_run_status){key, last_ms, skip->status});
     note_if_old(jobs, job, status, due_ms, skip->at_ms);
     outcomes_add(job, status, due_ms, skip->reason);
-    jobs_update_last(&job->outcomes.last, status, last_ms);
+    update_last(&ON_DEMAND(job->outcomes)->facts.last, status, last_ms);
     // A single run may be skipped long after it was due. It is owed from then on, even if other runs ended
     // meanwhile. Nothing is owed for a manual run.
     const int64_t skipped_ms =
         MIN_OF(MAX_OF(last_ms, skip->count == 1 ? skip->at_ms : 0), jobs->self->wall_ms + AHEAD_MS);
     if (skip->status == LEDGER_SKIPPED && skip->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
-        add_skipped(&job->outcomes, skip->count == 1 ? skipped_ms : first_ms, skipped_ms, skip->reason);
+        add_skipped(&ON_DEMAND(job->outcomes)->facts, skip->count == 1 ? skipped_ms : first_ms, skipped_ms,
+                    skip->reason);
 }
 
 // --- each node's tasks ---
@@ -281,14 +339,14 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node)
 {
     size_t at;
-    return sorted_find(SORTED(job->outcomes.nodes, job->outcomes.node_count, sorted_by_node), node, &at)
-               ? &job->outcomes.nodes[at]
-               : NULL;
+    const struct job_outcomes *all = outcomes_of(job);
+    return sorted_find(SORTED(all->nodes, all->node_count, sorted_by_node), node, &at) ? &all->nodes[at]
+                                                                                       : NULL;
 }
 
 static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
     size_t at;
     if (!sorted_find(SORTED(outcomes->nodes, outcomes->node_count, sorted_by_node), node, &at))
         *SORTED_INSERT(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, at) =
@@ -304,7 +362,7 @@ void outcomes_set_recalled(struct job *job, const struct node_id *node)
 
 void outcomes_end_per_node(struct job *job)
 {
-    struct job_outcomes *outcomes = &job->outcomes;
+    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
     if (outcomes->failure.due_ms <= outcomes->good_ms)
         outcomes->failure = (struct job_last){0};
     if (outcomes->outage.due_ms <= outcomes->good_ms)

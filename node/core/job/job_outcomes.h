@@ -6,13 +6,64 @@
 #ifndef NODE_CORE_JOB_JOB_OUTCOMES_H
 #define NODE_CORE_JOB_JOB_OUTCOMES_H
 
+#include "node/core/queue/duration_estimate.h"
 #include "proto/reason/reason.h"
+#include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
 struct event_row;
 struct job;
-struct job_node_outcomes;
 struct jobs;
+struct message_health;
+
+struct job_last {   // a job's most recent outcome
+    int64_t due_ms; // due time of the outcome, or 0 if unknown
+    enum ledger_status status;
+};
+
+struct job_skips { // the runs that were skipped against the operator's intent since the job last ran
+    int64_t first_ms, last_ms; // wall times, or 0 if there are none
+    char *reason;              // owned; why the last one was skipped
+};
+
+struct job_node_outcomes {   // one node's tasks of a job that runs, or ran, on every node
+    struct node_id node;     // must be first, for sorted_by_node
+    struct job_last failure; // the latest failure that was not caused by being offline
+    struct job_last outage;  // the latest task that did not run because the node was offline
+    int64_t good_ms;         // due time of the latest success, or 0 if unknown
+    bool is_recalled;        // the node's latest outcomes were requested from disk
+};
+
+// Summary of the results and skip records that this node has seen.
+struct job_outcomes {
+    struct job_last last;
+    struct job_last outage;  // the latest run that did not happen because a node was offline
+    struct job_last failure; // the latest failure of any other kind
+    int64_t good_ms;         // due time of the latest success, or 0 if unknown
+    int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
+    int64_t progress_ms;     // wall time at which any attempt or task last ended
+    uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
+    int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
+    enum reason_code unsummarized_why;
+    struct job_skips skips;
+    struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
+    size_t node_count, node_capacity;
+    struct estimate estimate; // estimated duration of a run
+};
+
+// The job's health as other nodes reported it in reply to the latest status query.
+struct job_reported {
+    struct health_summary summary;
+    char *problem;  // owned; the reason that came with the state, or NULL
+    uint64_t query; // id of the latest query whose replies confirmed the state
+};
+
+// These never return NULL: a job without records or reports holds no memory for them, and reads as all zeros.
+// The result is valid until the next change to the job's outcomes.
+const struct job_outcomes *outcomes_of(const struct job *job);
+const struct job_reported *outcomes_reported(const struct job *job);
+// Merges a peer's reply to the status query `query` with the earlier ones, or replaces them if `is_first`.
+void outcomes_add_report(struct job *job, const struct message_health *report, uint64_t query, bool is_first);
 
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result);
 void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);
@@ -20,7 +71,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason);
 // Notes that a run will get no summary (triggers/sources/pending_summaries.h).
 void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job, enum reason_code why);
-// Forgets all outcomes. Called when a job is deleted and created again under the same name.
+// Frees all outcomes and reports. Called when a job is freed, or created again under the same name.
 void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.
 bool outcomes_is_outage(const char *reason);

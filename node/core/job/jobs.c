@@ -11,7 +11,6 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
-#include "node/ledger/circuit_breaker.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
@@ -41,45 +40,11 @@ void jobs_free_triggers(struct job *job)
     for (size_t i = 0; i < job->trigger_count; i++) {
         jobs_clear_trigger(&job->triggers[i]);
         free(job->triggers[i].warning);
+        free(job->triggers[i].drops);
     }
     free(job->triggers);
     job->triggers = NULL;
     job->trigger_count = 0;
-}
-
-static void job_free(struct job *job)
-{
-    jobs_free_triggers(job);
-    free(job->suspension);
-    breaker_free(job->breaker);
-    attempts_deinit(&job->attempts);
-    jobs_clear_problem(job);
-    free(job->reported.problem);
-    free(job->outcomes.skips.reason);
-    free(job->batch_results);
-    free(job->outcomes.nodes);
-    free(job->outcomes.retried);
-    free(job->outcomes.ended);
-    free(job->path_warning);
-    free(job->vote_problem);
-    free(job->takeover.peers);
-    free(job->takeover.early);
-    open_free(job->open);
-    free(job->pending.items);
-    free(job);
-}
-
-void jobs_deinit(struct jobs *jobs)
-{
-    free(jobs->deferred);
-    for (size_t i = 0; i < jobs->count; i++)
-        job_free(jobs->items[i]);
-    free(jobs->items);
-    free(jobs->by_index);
-    heap_deinit(&jobs->due);
-    heap_deinit(&jobs->upkeep);
-    queue_deinit(&jobs->queue);
-    *jobs = (struct jobs){0};
 }
 
 static int compare(const void *element, const void *name)
@@ -128,23 +93,6 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
     job->index = alloc_index(jobs, job);
     *place = job;
     return job;
-}
-
-void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
-{
-    if (job->row || job->run_count)
-        return;
-    size_t at;
-    bool found = find(jobs, job->name, &at);
-    assert(found && !job->spec.has_dependencies && !job->backlog && !job->pending.queued_count);
-    assert(jobs->by_index[job->index] == job);
-    SORTED_REMOVE(jobs->items, jobs->count, at);
-    jobs->by_index[job->index] = NULL;
-    jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
-    heap_remove(&jobs->due, job->index);
-    heap_remove(&jobs->upkeep, job->index);
-    jobs->excess_attempts -= job->excess_attempts;
-    job_free(job);
 }
 
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
@@ -302,12 +250,6 @@ int64_t jobs_resumed_ms(const struct job *job)
         if (record->kind == TABLE_RECORD_RESUME && record->is_live)
             stamp = MAX_OF(stamp, record->stamp);
     return stamp_wall_ms(stamp);
-}
-
-void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms)
-{
-    if (due_ms >= last->due_ms)
-        *last = (struct job_last){due_ms, status};
 }
 
 void jobs_set_problem(struct job *job, const char *reason)

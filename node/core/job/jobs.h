@@ -6,18 +6,18 @@
 // drop any run. There may be 100,000 jobs, so rarely used data is decoded on demand, and state that is
 // usually empty is allocated separately.
 //
-// Any module may read a job, but each part is written by one module only. tests/check/check_writers.py lists
-// the writers and enforces this.
+// Any module may read a job, but each part is written by one module only. The compiler enforces that for the
+// opaque parts, and tests/check/check_writers.py for the others.
 #ifndef NODE_CORE_JOB_JOBS_H
 #define NODE_CORE_JOB_JOBS_H
 
 #include "crdt/permission_check.h"
 #include "node/core/job/attempt_state.h"
 #include "node/core/job/evidence.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
 #include "node/core/job/schedule_cursor.h"
-#include "node/core/queue/duration_estimate.h"
 #include "node/core/queue/run_queue_and_preemption.h"
 #include "node/core/state/quarantine.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -27,20 +27,10 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
-#include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 
 struct directory_node;
 struct features;
-
-// Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
-struct trigger_drops {
-    uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
-    struct skip_range range;
-    uint64_t limited_ms;  // monotonic time at which a run last waited for the rate limit
-    uint64_t throttle_ms; // the trigger's settings at the last drop; an edit may have replaced them since
-    uint32_t rate;
-};
 
 struct trigger_fill_in { // written by triggers/interval_fill_in.c
     uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
@@ -63,7 +53,7 @@ struct trigger_state {
     struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
     struct trigger_join *join; // owned; NULL for other triggers, and while the job's zone is missing
     struct cursor cursor;
-    struct trigger_drops drops;
+    struct trigger_drops *drops; // owned; opaque (triggers/dropped_causes.h); NULL if there are none
     struct trigger_fill_in fill_in;
     char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
 };
@@ -120,11 +110,6 @@ enum {
     JOBS_AWAKE_COUNT = 3,
     JOBS_ZONE_MS = 1000,   // upper bound on the time needed to load a time zone
     JOBS_QUEUED_MS = 1000, // shorter waits in the queue are not reported
-};
-
-struct job_last {   // a job's most recent outcome
-    int64_t due_ms; // due time of the outcome, or 0 if unknown
-    enum ledger_status status;
 };
 
 // Values compiled from the active definition; jobs_definition() decodes the rest on demand.
@@ -219,52 +204,6 @@ struct job_events {
     bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
 };
 
-struct job_skips { // the runs that were skipped against the operator's intent since the job last ran
-    int64_t first_ms, last_ms; // wall times, or 0 if there are none
-    char *reason;              // owned; why the last one was skipped
-};
-
-struct job_node_outcomes {   // one node's tasks of a job that runs, or ran, on every node
-    struct node_id node;     // must be first, for sorted_by_node
-    struct job_last failure; // the latest failure that was not caused by being offline
-    struct job_last outage;  // the latest task that did not run because the node was offline
-    int64_t good_ms;         // due time of the latest success, or 0 if unknown
-    bool is_recalled;        // the node's latest outcomes were requested from disk
-};
-
-struct job_run_status { // what one record says about a run
-    struct attempts_key key;
-    int64_t due_ms; // the time by which outcomes are ordered
-    enum ledger_status status;
-};
-
-// Summary of the results and skip records that this node has seen. Written by job_outcomes.c.
-struct job_outcomes {
-    struct job_last last;
-    struct job_last outage;  // the latest run that did not happen because a node was offline
-    struct job_last failure; // the latest failure of any other kind
-    int64_t good_ms;         // due time of the latest success, or 0 if unknown
-    int64_t served_ms;       // wall time at which a run last ended, or was skipped by a pause
-    int64_t progress_ms;     // wall time at which any attempt or task last ended
-    uint64_t old_failure_ms; // monotonic time at which a failure arrived as part of older history, or 0
-    int64_t unsummarized_ms; // wall time at which a run that waited for its summary was last dropped, or 0
-    enum reason_code unsummarized_why;
-    // The latest failed attempt that was to be retried, and the latest record that ended a run. They give the
-    // outcome of a run that is read from disk, in whichever order its records arrive.
-    struct job_run_status *retried, *ended; // owned; NULL if there is none
-    struct job_skips skips;
-    struct job_node_outcomes *nodes; // owned, sorted by node; at most one per node of the directory
-    size_t node_count, node_capacity;
-    struct estimate estimate; // estimated duration of a run
-};
-
-// The job's health as other nodes reported it in reply to the latest status query. Written by api/api.c.
-struct job_reported {
-    struct health_summary summary;
-    char *problem;  // owned; the reason that came with the state, or NULL
-    uint64_t query; // id of the latest query whose replies confirmed the state
-};
-
 // State of the reports to alert channels. Written by alerts/job_health.c and alerts/health_report.c.
 struct job_health {
     int64_t bad_ms;        // due time of the latest failure when the job was last checked
@@ -319,9 +258,9 @@ struct job {
     int64_t low_water_ms; // Unix time up to which history may have been deleted (low_water_mark.h), or 0
     struct open_occurrences *open; // owned; what may have run on other nodes, or NULL if nothing is in doubt
 
-    struct job_outcomes outcomes;
+    struct outcomes_seen *outcomes;      // owned; opaque, see outcomes_of()
     struct batch_results *batch_results; // owned; cached outcomes of a finished chunk of a batch, or NULL
-    struct job_reported reported;
+    struct outcomes_heard *reported;     // owned; opaque, see outcomes_reported()
     struct job_health health;
 };
 
@@ -498,8 +437,6 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms);
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); // the same for a claimed run
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
-// Replaces `last` with the given outcome if that is more recent.
-void jobs_update_last(struct job_last *last, enum ledger_status status, int64_t due_ms);
 
 // Adds a claimed attempt to job->pending, keeping the list sorted. Its start is delayed until its local time
 // has come by this node's zone rules (job/local_due_times.h).

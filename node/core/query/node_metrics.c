@@ -146,7 +146,7 @@ static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
         walk->held_count += reports;
         return;
     }
-    if (reports || (may_report && job->row && job->outcomes.node_count)) {
+    if (reports || (may_report && job->row && outcomes_of(job)->node_count)) {
         struct health_check check;
         health_check_job(ingest->schedule, job, HEALTH_FOR_METRICS, &check);
         if (!reports) // a replica that does not run the job speaks only for its offline nodes

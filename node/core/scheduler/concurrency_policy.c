@@ -76,8 +76,8 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     const bool has_waiting = count_before(job, pending) > 0;
     if (has_waiting && !runs_all) // the waiting run stands for all later due times
         return false;
-    const bool can_shrink =
-        calendar && (int64_t)job->outcomes.estimate.mean_ms < due_period_ms(calendar, pending->key.due_ms);
+    const bool can_shrink = calendar && (int64_t)outcomes_of(job)->estimate.mean_ms <
+                                            due_period_ms(calendar, pending->key.due_ms);
     if (runs_all && can_shrink && (has_waiting || has_delayed_run(schedule, job)))
         return true;
     for (size_t i = 0; i < job->attempts.count; i++) {

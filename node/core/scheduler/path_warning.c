@@ -82,7 +82,7 @@ static bool find_blocked_result(struct schedule *schedule, const struct job *job
 // Finds a node that is left out of the job's fan-out, or that may be why its last run did not finish.
 static bool find_left_out(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    const enum ledger_status last = job->outcomes.last.status;
+    const enum ledger_status last = outcomes_of(job)->last.status;
     const bool is_affected = job->spec.fanout_kind || last == LEDGER_MISSED || last == LEDGER_LOST;
     for (size_t i = 0; is_affected && i < schedule->remote.unreachable_count; i++)
         if (jobs_runs_on(schedule->jobs, job, &schedule->remote.unreachable[i])) {

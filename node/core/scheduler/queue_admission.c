@@ -36,8 +36,8 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     const bool is_free =
         is_channel || (definition_is_service(definition) && !definition->demand.count && !quota.is_limited);
     const struct resources demand = is_free ? (struct resources){&no_slot, 1} : definition->demand;
-    bool is_guess = !length_ms && !job->outcomes.estimate.ended_ms;
-    uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : job->outcomes.estimate.mean_ms;
+    bool is_guess = !length_ms && !outcomes_of(job)->estimate.ended_ms;
+    uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : outcomes_of(job)->estimate.mean_ms;
     const struct queue_params params = {
         .due_ms = (int64_t)schedule->self->now_ms - (schedule->self->wall_ms - due_ms),
         .length_ms = length_ms ? length_ms : estimate_ms,

@@ -129,7 +129,7 @@ static void fill_duration(const struct schedule *schedule, const struct queue_en
     const struct job *job = jobs_find(schedule->jobs, row->job);
     bool is_measured = job && !entry->params.is_stated;
     row->length_ms = entry->params.length_ms;
-    row->spread_ms = is_measured ? job->outcomes.estimate.deviation_ms : 0;
+    row->spread_ms = is_measured ? outcomes_of(job)->estimate.deviation_ms : 0;
     row->length_from = entry->params.is_guess ? CONTROL_LENGTH_UNKNOWN
                        : is_measured          ? CONTROL_LENGTH_LEARNT
                                               : CONTROL_LENGTH_STATED;

@@ -13,27 +13,36 @@
 #include <stdlib.h>
 #include <string.h>
 
+// Events that a trigger dropped because of a throttle or rate limit.
+struct trigger_drops {
+    uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
+    struct skip_range range;
+    uint64_t limited_ms;  // monotonic time at which a run last waited for the rate limit
+    uint64_t throttle_ms; // the trigger's settings at the last drop; an edit may have replaced them since
+    uint32_t rate;
+};
+
 int64_t dropped_until_ms(const struct trigger_state *state)
 {
-    return MAX_OF(state->drops.range.last_ms, state->cursor.decided_ms);
+    return MAX_OF(state->drops ? state->drops->range.last_ms : 0, state->cursor.decided_ms);
 }
 
-static bool is_unwritten(const struct trigger_state *state)
+bool dropped_is_unwritten(const struct trigger_state *state)
 {
-    return state->drops.range.count > state->drops.range.written_count;
+    return state->drops && state->drops->range.count > state->drops->range.written_count;
 }
 
 static void write_range(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct trigger_state *state = &job->triggers[trigger];
     // While events also wait for the rate limit, either can be the cause, and `missed` is the safer outcome
-    const bool is_throttled = state->drops.throttle_ms && !state->warning;
-    const struct reason reason = is_throttled ? reason_make(REASON_EVENT_THROTTLED, state->drops.throttle_ms)
-                                              : reason_make(REASON_RATE_EXPIRED, state->drops.rate);
+    const bool is_throttled = state->drops->throttle_ms && !state->warning;
+    const struct reason reason = is_throttled ? reason_make(REASON_EVENT_THROTTLED, state->drops->throttle_ms)
+                                              : reason_make(REASON_RATE_EXPIRED, state->drops->rate);
     const struct ledger_skip skip = {.status = is_throttled ? LEDGER_SKIPPED : LEDGER_MISSED,
                                      .reason = reason.packed};
-    schedule_write_range(schedule, job, state, &state->drops.range, &skip);
-    state->drops.reported_ms = schedule->self->now_ms;
+    schedule_write_range(schedule, job, state, &state->drops->range, &skip);
+    state->drops->reported_ms = schedule->self->now_ms;
 }
 
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
@@ -45,17 +54,18 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
-    if (!state->drops.range.count || at_ms - state->drops.range.last_ms > gap_ms ||
-        at_ms - state->drops.range.first_ms > DROPPED_RANGE_MS) {
-        if (is_unwritten(state))
+    if (!ON_DEMAND(state->drops)->range.count || at_ms - state->drops->range.last_ms > gap_ms ||
+        at_ms - state->drops->range.first_ms > DROPPED_RANGE_MS) {
+        if (dropped_is_unwritten(state))
             write_range(schedule, job, trigger);
         // `reported_ms` becomes 0, so that the record of the new range is written immediately
-        state->drops = (struct trigger_drops){.range.first_ms = at_ms, .limited_ms = state->drops.limited_ms};
+        *state->drops =
+            (struct trigger_drops){.range.first_ms = at_ms, .limited_ms = state->drops->limited_ms};
     }
-    state->drops.range.count++;
-    state->drops.range.last_ms = at_ms;
-    state->drops.throttle_ms = throttle_ms;
-    state->drops.rate = rate;
+    state->drops->range.count++;
+    state->drops->range.last_ms = at_ms;
+    state->drops->throttle_ms = throttle_ms;
+    state->drops->rate = rate;
 }
 
 struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
@@ -69,15 +79,16 @@ struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
 void dropped_end_schedule(struct schedule *schedule, struct job *job)
 {
     for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++)
-        if (is_unwritten(&job->triggers[i]))
+        if (dropped_is_unwritten(&job->triggers[i]))
             write_range(schedule, job, i);
 }
 
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct trigger_state *state = &job->triggers[trigger];
-    if (is_unwritten(state) && (!state->drops.reported_ms ||
-                                schedule->self->now_ms - state->drops.reported_ms >= DROPPED_REWRITE_MS))
+    if (dropped_is_unwritten(state) &&
+        (!state->drops->reported_ms ||
+         schedule->self->now_ms - state->drops->reported_ms >= DROPPED_REWRITE_MS))
         write_range(schedule, job, trigger);
 }
 
@@ -104,7 +115,7 @@ void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const stru
                           row->origin ? reason_string(row->expired, "upstream").text : "", rate);
     if (row->kind == BACKLOG_UPSTREAM)
         reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
-    state->drops.limited_ms = schedule->self->now_ms;
+    ON_DEMAND(state->drops)->limited_ms = schedule->self->now_ms;
     if (!state->warning)
         set_warning(schedule, job, row->key.trigger, reason.packed);
 }
@@ -116,13 +127,14 @@ void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
     if (backlog_is_responsible(job)) {
         dropped_flush(schedule, job, trigger);
         // Lost runs of a dependent job stay in view for an hour, because no sender has seen them fail
-        const bool has_lost = state->drops.reported_ms &&
-                              now_ms < state->drops.reported_ms + DROPPED_RANGE_MS &&
+        const bool has_lost = state->drops->reported_ms &&
+                              now_ms < state->drops->reported_ms + DROPPED_RANGE_MS &&
                               job->spec.has_dependencies;
-        if (state->warning && now_ms > state->drops.limited_ms + DROPPED_WARNING_MS && !has_lost)
+        if (state->warning && now_ms > state->drops->limited_ms + DROPPED_WARNING_MS && !has_lost)
             set_warning(schedule, job, trigger, "");
     } else if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
-        state->drops = (struct trigger_drops){0};
+        free(state->drops);
+        state->drops = NULL;
         (void)jobs_set_warning(state, "");
     }
 }

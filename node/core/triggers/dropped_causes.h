@@ -21,6 +21,7 @@ enum {
 
 // Returns the wall time up to which the trigger's drops have been counted.
 int64_t dropped_until_ms(const struct trigger_state *state);
+bool dropped_is_unwritten(const struct trigger_state *state); // true if the skip record lacks some drops
 // Counts a cause that arose at wall time `at_ms`, unless it may have run on another node. Pass each cause
 // once, in ascending order, and none that dropped_until_ms() covered before the scan.
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
@@ -35,7 +36,7 @@ void dropped_end_schedule(struct schedule *schedule, struct job *job);
 // does.
 void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const struct backlog_row *row);
 // Flushes, and clears that warning when it is out of date. If the job has moved to another node, leaves the
-// unwritten drops to that node. Call once per second.
+// unwritten drops to that node. Call once per second while the trigger has `drops`.
 void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

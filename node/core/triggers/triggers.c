@@ -52,7 +52,7 @@ void triggers_scan(struct schedule *schedule, struct job *job)
     dependency_trigger_scan(schedule, job);
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct trigger_state *state = &job->triggers[i];
-        if (state->drops.range.count || state->drops.limited_ms)
+        if (state->drops)
             dropped_tick(schedule, job, i);
         if (job->spec.has_alert_trigger && cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)
             alert_trigger_scan(schedule, job, i);

@@ -179,8 +179,8 @@ static bool was_awaited(const struct trigger_sources *sources, const char *job, 
 
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job)
 {
-    return job->outcomes.last.status != LEDGER_OPEN &&
-           is_wanted(downstream, job->name, job->spec.is_hook, job->outcomes.last.status);
+    return outcomes_of(job)->last.status != LEDGER_OPEN &&
+           is_wanted(downstream, job->name, job->spec.is_hook, outcomes_of(job)->last.status);
 }
 
 // --- storing completions ---

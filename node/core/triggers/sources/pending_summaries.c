@@ -64,9 +64,9 @@ void summaries_give_up(struct trigger_sources *sources, const struct inquiry *in
 int64_t summaries_find_problem(const struct trigger_sources *sources, const struct job *job,
                                struct reason *ret)
 {
-    const int64_t at_ms = job->outcomes.unsummarized_ms;
+    const int64_t at_ms = outcomes_of(job)->unsummarized_ms;
     if (at_ms > sources->self->wall_ms - REPORT_MS && at_ms > stamp_wall_ms(job->row->active->stamp)) {
-        *ret = reason_make(job->outcomes.unsummarized_why);
+        *ret = reason_make(outcomes_of(job)->unsummarized_why);
         return at_ms;
     }
     for (const struct inquiry *inquiry = NULL;

@@ -187,7 +187,7 @@ static void finished_runs_leave_memory_and_are_not_repeated(void **state)
             finished_expire(job->attempts.finished, INT64_MAX);
             triggers_reconsider(&core->schedule, job);
             sim_run(trial.sim, SECONDS(10));
-            assert_int_equal(job->outcomes.failure.due_ms, 0);
+            assert_int_equal(outcomes_of(job)->failure.due_ms, 0);
         }
         for (size_t k = 0; !(i / 2) && k < 3; k++) {
             sim_node_power_cut(scenario_owner(trial.sim, "job"));

@@ -113,14 +113,15 @@ static void failed_job_is_reported_until_it_succeeds(void **state)
     assert_one_problem("job backup: failed", "`katydid why backup`"); // as a replica
     job->ownership.promised.number = 0; // any other node's outcome may be out of date
     assert_no_problem();
-    job->reported.summary = (struct health_summary){.state = HEALTH_FAILED,
-                                                    .status = LEDGER_FAILED,
-                                                    .bad_ms = SUPPORT_WALL_MS,
-                                                    .since_ms = SUPPORT_WALL_MS};
-    job->reported.query = 1;
-    assert_one_problem("job backup: failed", "`katydid why backup`");
-    job->reported.query = 0; // no report has been received from the owner yet
+    const struct message_health report = {.problem = "",
+                                          .summary = {.state = HEALTH_FAILED,
+                                                      .status = LEDGER_FAILED,
+                                                      .bad_ms = SUPPORT_WALL_MS,
+                                                      .since_ms = SUPPORT_WALL_MS}};
+    outcomes_add_report(job, &report, 0, true); // no report has been received from the owner yet
     assert_no_problem();
+    outcomes_add_report(job, &report, 1, true);
+    assert_one_problem("job backup: failed", "`katydid why backup`");
 }
 
 static void longest_job_name_is_not_truncated_in_the_hint(void **state)

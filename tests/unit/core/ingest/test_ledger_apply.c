@@ -225,7 +225,7 @@ static void result_for_future_due_time_is_ignored(void **state)
     assert_null(known_at(61));
     ledger_apply_row(&core->ingest, &now);
     assert_int_equal(known_at(60)->status, LEDGER_OK);
-    assert_int_equal(job->outcomes.last.due_ms, minute(60));
+    assert_int_equal(outcomes_of(job)->last.due_ms, minute(60));
 }
 
 static void owner_retries_after_a_remote_failure(void **state)

@@ -118,20 +118,20 @@ static void trigger_problem_is_reported_once_and_not_while_paused(void **state)
 static void last_outcome_is_that_of_the_latest_due_time(void **state)
 {
     (void)state;
-    struct job_last last = {0};
-    assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
-    jobs_update_last(&last, LEDGER_FAILED, 2000);
-    jobs_update_last(&last, LEDGER_OK, 1000); // reported later, but due earlier
-    assert_true(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
-    jobs_update_last(&last, LEDGER_OK, 2000); // a retry of the failed run
-    assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
+    CLEANUP(outcomes_reset) struct job job = {0};
+    assert_false(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
+    outcomes_add(&job, LEDGER_FAILED, 2000, "");
+    outcomes_add(&job, LEDGER_OK, 1000, ""); // reported later, but due earlier
+    assert_true(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
+    outcomes_add(&job, LEDGER_OK, 2000, ""); // a retry of the failed run
+    assert_false(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
     static const enum ledger_status deliberate[] = {LEDGER_SKIPPED, LEDGER_CANCELLED};
     for (size_t i = 0; i < COUNT_OF(deliberate); i++) {
-        jobs_update_last(&last, deliberate[i], 3000);
-        assert_false(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
+        outcomes_add(&job, deliberate[i], 3000, "");
+        assert_false(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
     }
-    jobs_update_last(&last, LEDGER_MISSED, 4000);
-    assert_true(ledger_status_is(last.status, LEDGER_IS_PROBLEM));
+    outcomes_add(&job, LEDGER_MISSED, 4000, "");
+    assert_true(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
 }
 
 static void history_retention_follows_the_definition(void **state)

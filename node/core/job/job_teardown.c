@@ -1,0 +1,55 @@
+// job_teardown.c - frees jobs, with the parts that other modules own.
+#include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
+#include "node/ledger/circuit_breaker.h"
+#include "proto/base/sorted_array.h"
+
+#include <stdlib.h>
+
+static void job_free(struct job *job)
+{
+    jobs_free_triggers(job);
+    free(job->suspension);
+    breaker_free(job->breaker);
+    attempts_deinit(&job->attempts);
+    jobs_clear_problem(job);
+    outcomes_reset(job);
+    free(job->batch_results);
+    free(job->path_warning);
+    free(job->vote_problem);
+    free(job->takeover.peers);
+    free(job->takeover.early);
+    open_free(job->open);
+    free(job->pending.items);
+    free(job);
+}
+
+void jobs_deinit(struct jobs *jobs)
+{
+    free(jobs->deferred);
+    for (size_t i = 0; i < jobs->count; i++)
+        job_free(jobs->items[i]);
+    free(jobs->items);
+    free(jobs->by_index);
+    heap_deinit(&jobs->due);
+    heap_deinit(&jobs->upkeep);
+    queue_deinit(&jobs->queue);
+    *jobs = (struct jobs){0};
+}
+
+void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
+{
+    if (job->row || job->run_count)
+        return;
+    const size_t at = jobs_count_up_to(jobs, job->name) - 1;
+    assert(jobs->items[at] == job && !job->spec.has_dependencies && !job->backlog &&
+           !job->pending.queued_count);
+    assert(jobs->by_index[job->index] == job);
+    SORTED_REMOVE(jobs->items, jobs->count, at);
+    jobs->by_index[job->index] = NULL;
+    jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
+    heap_remove(&jobs->due, job->index);
+    heap_remove(&jobs->upkeep, job->index);
+    jobs->excess_attempts -= job->excess_attempts;
+    job_free(job);
+}
