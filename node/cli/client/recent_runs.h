@@ -1,4 +1,4 @@
-// recent_runs.h - fetches the fleet's recent runs for the timeline of `top`. Prints no errors.
+// recent_runs.h - fetches the fleet's recent runs for a timeline. Prints no errors.
 #ifndef NODE_CLI_CLIENT_RECENT_RUNS_H
 #define NODE_CLI_CLIENT_RECENT_RUNS_H
 

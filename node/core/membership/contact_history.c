@@ -97,6 +97,10 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
     struct contact_peer *peer = get_peer(&fleet->contacts, id);
     if (peer->is_alive && !is_alive)
         note_loss(fleet, peer, gossip_find(fleet->gossip, id));
+    const size_t *in_state = gossip_members(fleet->gossip)->in_state;
+    if (!peer->is_alive && is_alive && peer->since_ms && !fleet_is_worker(fleet, id) &&
+        in_state[MEMBERS_DEAD] + in_state[MEMBERS_SUSPECT] + 2 >= in_state[MEMBERS_ALIVE])
+        fleet->contacts.rejoined_ms = fleet->self->now_ms;
     if (!peer->is_alive && is_alive && (!peer->since_ms || now_ms - peer->lost_ms > CONTACT_BRIEF_MS))
         peer->since_ms = now_ms;
     fleet->contacts.return_count += !peer->is_alive && is_alive;
@@ -135,8 +139,7 @@ void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
 // missing.
 void contact_history_on_refutation(struct fleet *fleet, const struct node_id *id)
 {
-    if (node_id_equal(id, &fleet->self->id))
-        fleet->contacts.refuted_ms = fleet->self->now_ms;
+
     const size_t *in_state = gossip_members(fleet->gossip)->in_state;
     const bool lacks_quarter =
         3 * (in_state[MEMBERS_SUSPECT] + in_state[MEMBERS_DEAD]) >= in_state[MEMBERS_ALIVE];

@@ -51,9 +51,9 @@ struct contact_history {
     int64_t stopped_wall_ms;                       // Unix time of the last orderly stop, or 0
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
     int64_t reunion_ms;                            // latest sign that an offline peer is about to return
-    uint64_t refuted_ms;                           // when this node last refuted its own failure, or 0
-    uint64_t return_count;                         // number of times that a peer has come into contact
-    uint64_t check_ms;                             // next search for absences to store
+    uint64_t rejoined_ms;  // when a peer last returned while this node lacked a majority, or 0
+    uint64_t return_count; // number of times that a peer has come into contact
+    uint64_t check_ms;     // next search for absences to store
 };
 
 struct contact_span {

@@ -444,8 +444,8 @@ bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms)
     if (back_ms < (age_ms > back_ms ? SYNC_RETURN_MS : SYNC_QUIET_MS))
         return net->self->directory.nodes.count > 1;
     // A new cause can arrive by gossip before the sync has brought the older ones
-    if (net->fleet->contacts.refuted_ms && now_ms < net->fleet->contacts.refuted_ms + SYNC_QUIET_MS &&
-        now_ms < arrived_ms + SYNC_QUIET_MS)
+    if (net->fleet->contacts.rejoined_ms && now_ms < net->fleet->contacts.rejoined_ms + SYNC_RETURN_MS &&
+        now_ms < arrived_ms + SYNC_RETURN_MS)
         return true;
     const int64_t reunion_ms = net->fleet->contacts.reunion_ms; // the end of a partition
     if (now_ms < arrived_ms + SYNC_RETURN_MS && (int64_t)arrived_ms - SYNC_RETURN_MS < reunion_ms &&

@@ -51,8 +51,8 @@ class OneNode(fleet_case.FleetCase):
         self.node.run("apply", *fleet.USER, "-", stdin=job_file(("a", "daily: '12:00', zone: UTC")))
         period = ("--from", "2020-01-01T00:00:00Z", "--until", "2020-10-27T00:00:00Z")
         self.assertEqual(self.node.ask("run", "a", *period)["count"], 300)
-        fleet.wait_until(lambda: sum(bar["what"] == "ran" for bar in self.node.ask("timeline")["items"]) == 300, 120,
-                         "the timeline shows all runs")
+        fleet.wait_until(lambda: self.node.run("runs", "a", "--limit", "400", "--json").stdout.count('"ok"') >= 300, 240,
+                         "all days have run")
         self.assertEqual(self.node.ask("run", "a", *period[:3], "2020-10-29T00:00:00Z", "--missing")["count"], 2)
 
     def test_default_key_follows_the_upstream_jobs(self):

@@ -1,10 +1,9 @@
 // the `timeline` command: draws a Gantt chart of running and waiting jobs per node.
 #include "node/cli/output/timeline.h"
-#include "node/cli/client/queues.h"
+#include "node/cli/client/recent_runs.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/arena_text.h"
 #include "node/cli/output/full_screen_mode.h"
 #include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
@@ -12,6 +11,7 @@
 enum {
     SINCE_DEFAULT_MS = 3600 * 1000,
     SPAN_MIN_MS = 1000,
+    RUN_COUNT_MAX = 10000,
 };
 
 // Moves the start of the timeline to where the first bar begins, so that no width is wasted on idle time.
@@ -38,45 +38,26 @@ static void print_screen(const struct command_line *line, struct timeline *timel
     fwrite(page.text.data, 1, page.text.size, stdout);
 }
 
-// Adds the runs that have ended in the timeline's period, with their names in `arena`. A run that consists of
-// several tasks appears only as those tasks.
-static void add_runs(struct client *client, struct arena *arena, struct timeline *timeline)
-{
-    struct control_reply reply;
-    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
-                                                  .active_ms = MAX_OF(timeline->from_ms, 1),
-                                                  .limit = UINT32_MAX});
-    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
-        struct control_run *run = &reply.is.run;
-        if (run->task_count)
-            continue;
-        run->job = arena_text(arena, bytes_of_text(run->job));
-        run->node = arena_text(arena, bytes_of_text(run->node));
-        timeline->until_ms = MAX_OF(timeline->until_ms, clock_wall_ms());
-        timeline_add_run(timeline, run);
-    }
-}
-
 static int show(const struct command_line *line, struct client *client, int64_t since_ms,
                 const struct zone *zone)
 {
-    CLEANUP(arena_deinit) struct arena names = {.ceiling = SIZE_MAX};
+    CLEANUP(recent_deinit) struct recent recent = {0};
     CLEANUP(queues_deinit) struct queues queues = {0};
-    CLEANUP(timeline_deinit) struct timeline timeline = {.from_ms = since_ms, .until_ms = since_ms + 1};
-    add_runs(client, &names, &timeline);
-    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+    if (!recent_fetch(client, since_ms, RUN_COUNT_MAX, &recent))
         return client_end(client);
     queues_fetch_extra(client, "", NULL, 0, &queues);
-    timeline.until_ms = MAX_OF(timeline.until_ms, clock_wall_ms());
-    for (size_t i = 0; i < queues.entry_count; i++)
-        timeline_add_entry(&timeline, &queues.entries[i]);
-    timeline_finish(&timeline);
+    CLEANUP(timeline_deinit)
+    struct timeline timeline = {.from_ms = since_ms, .until_ms = MAX_OF(clock_wall_ms(), since_ms + 1)};
+    recent_fill(&recent, &queues, &timeline);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o, s:b, s:o}", "items", timeline_document(&timeline), "complete",
-                                 client->end.complete, "unreachable",
+                                 client->end.complete && !recent.complete_since_ms, "unreachable",
                                  document_texts(client->end.unreachable, client->end.unreachable_count)));
     else
         print_screen(line, &timeline, zone);
+    if (recent.complete_since_ms)
+        print_notice("only the last %d due times are shown, those since %s", RUN_COUNT_MAX,
+                     local_time_short(zone, recent.complete_since_ms, timeline.until_ms).text);
     return client_end(client);
 }
 
