@@ -490,8 +490,6 @@ static void handle_resume(struct core *core, uint64_t gap_ms)
 static void tick(struct core *core)
 {
     fleet_pump(core);
-    if (core->self.is_loaded)
-        discovery_tick(&core->net);
     if (!core->self.is_ready)
         return;
     // Check that the clock can be trusted before scheduling any jobs
@@ -552,7 +550,7 @@ void core_step(struct core *core, const struct event *event)
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     api_watch_tick(&core->api);
-    paths_advance(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     clock_end(&core->ingest);
     table_job_cache_trim(core->self.table.decoded);
 }
@@ -574,8 +572,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_wall_ms = INT64_MAX;
     if (core->self.clock.is_restarting)
         return;
-    *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
-    *ret_now_ms = MIN_OF(*ret_now_ms, paths_deadline_ms(&core->net));
+    *ret_now_ms = MIN_OF(fleet_deadline_ms(core), timer_queue_deadline_ms(&core->net.timers));
     if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
     if (has_leftover_work(core) || completions_has_pending(&core->sources))

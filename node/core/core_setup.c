@@ -78,6 +78,7 @@ void core_free(struct core *core)
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
+    timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);

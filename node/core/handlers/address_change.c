@@ -10,6 +10,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
+#include "node/core/transport/link_monitor.h"
 
 #include <string.h>
 
@@ -86,6 +87,7 @@ void discovery_moved(struct core *core, const struct address *addresses, size_t 
     if (has_lost_address)
         links_drop_all(core);
     reachability_moved(&core->net);
+    link_monitor_review_soon(&core->net);
     gossip_moved(core->fleet.gossip);
     discovery_reset(&core->net);
 }

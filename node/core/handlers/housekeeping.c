@@ -28,7 +28,6 @@
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
-#include "node/core/transport/link_monitor.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -224,8 +223,6 @@ static void start_round(struct core *core)
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     // Recheck all postponed takeover requests from peers, as some may have expired
     takeover_answer_waiting(&core->takeovers, true);
-    link_monitor_tick(&core->net);
-    paths_tick(&core->net);
     contact_history_tick(&core->fleet, catch_up_is_running(&core->ledger));
     replication_tick(&core->ledger);
     stall_detection_tick(core);

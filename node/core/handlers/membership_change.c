@@ -79,7 +79,6 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
     // active again, it behaves as if it had been offline.
     if (fleet->gossip && !fleet_is_out(&core->fleet))
         gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
-    peers_advance(&core->net);
     if (gap_ms > GOSSIP_GAP_MS)
         fleet->returned_ms = core->self.now_ms;
     if (gap_ms > CONTACT_BRIEF_MS)
@@ -302,6 +301,5 @@ uint64_t fleet_deadline_ms(const struct core *core)
         return core->self.now_ms;
     uint64_t gossip_ms = fleet_is_out(&core->fleet) ? UINT64_MAX : gossip_deadline_ms(core->fleet.gossip);
     uint64_t rank_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
-    gossip_ms = MIN_OF(gossip_ms, peers_deadline_ms(&core->net));
     return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, rank_ms));
 }

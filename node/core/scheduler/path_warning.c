@@ -60,7 +60,7 @@ static bool find_blocked_alert(struct schedule *schedule, const struct job *job,
 // Finds a downstream job whose owner the job's results do not reach.
 static bool find_blocked_result(struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    if (!schedule->net->paths.has_unreachable)
+    if (schedule->self->now_ms >= schedule->net->paths.failing_until_ms)
         return false;
     const struct completions *store = &schedule->sources->completions;
     completions_refresh(schedule->sources);

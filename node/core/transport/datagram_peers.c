@@ -16,6 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+static timer_callback repeat_requests;
+
 void peers_init(struct net *net, const uint8_t secret[32])
 {
     struct peers *peers = &net->peers;
@@ -25,7 +27,7 @@ void peers_init(struct net *net, const uint8_t secret[32])
     random_fill(&net->self->random, &local.index_base, sizeof local.index_base);
     datagram_local_init(&peers->local, &local);
     peers->first_ms = net->self->now_ms + PEERS_FIRST_MS;
-    peers->found_ms = UINT64_MAX;
+    timer_start(&net->timers, &peers->retry_timer, net->self->now_ms, repeat_requests, net);
 }
 
 // Reseeds the random generator with the current time. Otherwise a machine resumed twice from one memory
@@ -242,50 +244,37 @@ void peers_flush_waiting(struct net *net, struct peer_state *peer, const struct 
     peer->requested_ms = 0;
 }
 
-// Returns when to repeat session requests. At startup they are repeated until one peer replies, since the
-// peers may be starting too.
-static uint64_t next_retry_ms(const struct net *net)
+// Repeats the session requests after startup until one peer replies, since the peers may be starting too.
+static void repeat_requests(void *context, struct timeout *timer)
 {
-    const struct peers *peers = &net->peers;
-    return peers->is_introduced || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->retry_ms;
-}
-
-uint64_t peers_deadline_ms(const struct net *net)
-{
-    return fleet_is_out(net->fleet) ? UINT64_MAX : MIN_OF(net->peers.found_ms, next_retry_ms(net));
+    struct net *net = context;
+    struct peers *peers = &net->peers;
+    const uint64_t now_ms = net->self->now_ms;
+    if (peers->is_introduced || now_ms >= peers->first_ms || fleet_is_out(net->fleet))
+        return;
+    // Back off: wait half as long as the time that has passed since startup.
+    const uint64_t delay_ms = MAX_OF((now_ms + PEERS_FIRST_MS - peers->first_ms) / 2,
+                                     PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);
+    timer_start(&net->timers, timer, now_ms + delay_ms, repeat_requests, net);
+    for (size_t i = 0; i < peers->count; i++)
+        if (peers->items[i]->waiting_count)
+            request_session(net, peers->items[i], &peers->items[i]->address);
 }
 
 // Contacts a newly discovered peer again if it has not replied: sends it our identity records once, and then
 // repeats the session request.
-static void follow_up(struct net *net)
+static void follow_up(void *context, struct timeout *timer)
 {
+    struct net *net = context;
     struct peers *peers = &net->peers;
     struct peer_state *peer = peers_find(peers, &peers->found);
-    peers->found_ms = UINT64_MAX;
-    if (!peer || !peer->requested_ms || peers->found_count == PEERS_FOUND_COUNT_MAX)
+    if (!peer || !peer->requested_ms || peers->found_count == PEERS_FOUND_COUNT_MAX ||
+        fleet_is_out(net->fleet))
         return;
     if (peers->found_count++ == 0)
         introduce(net, peer, &peers->found_at);
     send_request(net, peer, &peers->found_at);
-    peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
-}
-
-void peers_advance(struct net *net)
-{
-    struct peers *peers = &net->peers;
-    if (fleet_is_out(net->fleet))
-        return;
-    if (net->self->now_ms >= peers->found_ms)
-        follow_up(net);
-    if (net->self->now_ms < next_retry_ms(net))
-        return;
-    // Back off: wait half as long as the time that has passed since startup.
-    uint64_t backoff_ms = (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2;
-    peers->retry_ms =
-        net->self->now_ms + MAX_OF(backoff_ms, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);
-    for (size_t i = 0; i < peers->count; i++)
-        if (peers->items[i]->waiting_count)
-            request_session(net, peers->items[i], &peers->items[i]->address);
+    timer_start(&net->timers, timer, net->self->now_ms + PEERS_RETRY_MS, follow_up, net);
 }
 
 void peers_request_session(struct net *net, const struct node_id *id, const struct address *address)
@@ -294,11 +283,11 @@ void peers_request_session(struct net *net, const struct node_id *id, const stru
     struct peer_state *peer = fleet_is_out(net->fleet) ? NULL : peers_find(peers, id);
     if (!peer)
         return;
-    if (peers->found_ms == UINT64_MAX && !fleet_is_counted(net->fleet, id)) {
+    if (!timer_is_running(&peers->found_timer) && !fleet_is_counted(net->fleet, id)) {
         peers->found = *id;
         peers->found_at = *address;
         peers->found_count = 0;
-        peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
+        timer_start(&net->timers, &peers->found_timer, net->self->now_ms + PEERS_RETRY_MS, follow_up, net);
     }
     peer->requested_ms = net->self->now_ms;
     send_request(net, peer, address);

@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
 #define NODE_CORE_TRANSPORT_DATAGRAM_PEERS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -60,11 +61,11 @@ struct peers {
     uint64_t introduce_ms;
     struct node_id found; // a peer that discovery has found but that is not confirmed as online yet
     struct address found_at;
-    uint64_t found_ms;    // when to contact the peer `found` again, or UINT64_MAX for never
-    unsigned found_count; // session requests sent to `found` since its discovery
-    uint64_t first_ms;    // time until which session requests are repeated after startup
-    uint64_t retry_ms;    // time at which unanswered session requests are next repeated
-    bool is_introduced;   // a peer has decrypted one of our datagrams since startup, so our keys are known
+    struct timeout found_timer; // contacts the peer `found` again
+    unsigned found_count;       // session requests sent to `found` since its discovery
+    uint64_t first_ms;          // time until which session requests are repeated after startup
+    struct timeout retry_timer; // repeats unanswered session requests
+    bool is_introduced; // a peer has decrypted one of our datagrams since startup, so our keys are known
 };
 
 void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this node's X25519 key
@@ -79,9 +80,6 @@ bool peers_pair_key(void *context, const struct node_id *id, bool is_sending, st
 bool peers_update(struct net *net);
 // Requests the authority log entries that `node` has beyond ours.
 void peers_request_authority(struct net *net, const struct node_id *node);
-// Repeats unanswered session requests.
-void peers_advance(struct net *net);
-uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX if idle
 
 // Encrypts and sends a gossip packet, or queues it until there is a session, dropping the oldest if the queue
 // is full. Does nothing if `to` is not a peer.

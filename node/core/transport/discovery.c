@@ -28,34 +28,33 @@ static bool is_alone(const struct net *net)
 
 // --- timing ---
 
+static timer_callback send_beacons;
+
+static void start_over(struct net *net, uint64_t delay_ms)
+{
+    net->discovery.wait_ms = DISCOVERY_WAIT_MS_MIN;
+    delay_ms += DISCOVERY_FIRST_MS + random_below(&net->self->random, DISCOVERY_FIRST_MS);
+    timer_start(&net->timers, &net->discovery.timer, net->self->now_ms + delay_ms, send_beacons, net);
+}
+
 void discovery_reset(struct net *net)
 {
-    struct discovery *discovery = &net->discovery;
-    discovery->wait_ms = DISCOVERY_WAIT_MS_MIN;
-    uint64_t due_ms =
-        net->self->now_ms + DISCOVERY_FIRST_MS + random_below(&net->self->random, DISCOVERY_FIRST_MS);
-    discovery->due_ms = MIN_OF(discovery->due_ms, due_ms);
+    if (net->self->is_loaded)
+        start_over(net, 0);
 }
 
 void discovery_start(struct net *net)
 {
     beacon_key(&net->self->fleet, net->discovery.key);
-    net->discovery.due_ms = UINT64_MAX;
-    discovery_reset(net);
     // Delay the beacon further while the whole fleet is starting up. Hundreds of starting nodes are slow to
     // reply, and every one of them would answer each beacon.
-    net->discovery.due_ms += bootstrap_left_ms(net->fleet->gossip) / 2;
+    start_over(net, bootstrap_left_ms(net->fleet->gossip) / 2);
 }
 
 void discovery_lost(struct net *net)
 {
     if (is_alone(net))
         discovery_reset(net);
-}
-
-uint64_t discovery_deadline_ms(const struct net *net)
-{
-    return net->self->is_loaded ? net->discovery.due_ms : UINT64_MAX;
 }
 
 // --- beacons ---
@@ -158,12 +157,12 @@ static bool has_recent_loss(const struct net *net)
     return false;
 }
 
-void discovery_tick(struct net *net)
+// Sends beacons if a peer cannot be reached.
+static void send_beacons(void *context, struct timeout *timer)
 {
+    struct net *net = context;
     struct discovery *discovery = &net->discovery;
     const struct members *members = gossip_members(net->fleet->gossip);
-    if (net->self->now_ms < discovery->due_ms)
-        return;
     bool is_isolated = is_alone(net);
     discovery->alone_ms = !is_isolated ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
@@ -174,7 +173,7 @@ void discovery_tick(struct net *net)
         broadcast(net, is_isolated);
         if (is_isolated)
             try_old_addresses(net);
-        discovery->due_ms = net->self->now_ms + discovery->wait_ms;
+        timer_start(&net->timers, timer, net->self->now_ms + discovery->wait_ms, send_beacons, net);
         discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
         return;
     }
@@ -182,7 +181,9 @@ void discovery_tick(struct net *net)
     if (!is_complete && !random_below(&net->self->random, live_count))
         broadcast(net, false);
     const bool is_urgent = !is_complete && net->self->profile == PROFILE_LAN && has_recent_loss(net);
-    discovery->due_ms = net->self->now_ms + (is_urgent ? DISCOVERY_LATE_WAIT_MS : DISCOVERY_WAIT_MS_MAX);
+    timer_start(&net->timers, timer,
+                net->self->now_ms + (is_urgent ? DISCOVERY_LATE_WAIT_MS : DISCOVERY_WAIT_MS_MAX),
+                send_beacons, net);
 }
 
 bool discovery_has_failed(const struct net *net)

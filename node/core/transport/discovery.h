@@ -19,6 +19,7 @@
 #ifndef NODE_CORE_TRANSPORT_DISCOVERY_H
 #define NODE_CORE_TRANSPORT_DISCOVERY_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/address.h"
 #include "proto/base/limits.h"
 #include "proto/transport/beacon.h"
@@ -45,10 +46,10 @@ enum {
 
 struct discovery {
     uint8_t key[BEACON_KEY_SIZE];
-    uint64_t alone_ms;   // monotonic time since which no peer has answered, or 0 if one does
-    uint64_t due_ms;     // monotonic time of the next check whether a beacon is needed
-    uint64_t wait_ms;    // current interval between beacons
-    size_t next_address; // round-robin counter over former peer addresses
+    uint64_t alone_ms;    // monotonic time since which no peer has answered, or 0 if one does
+    struct timeout timer; // the next check whether a beacon is needed
+    uint64_t wait_ms;     // current interval between beacons
+    size_t next_address;  // round-robin counter over former peer addresses
     struct address wanted[LIMIT_ADDRESS_COUNT_MAX]; // peer addresses supplied by the operator
     size_t wanted_count;
     uint64_t answered_ms;
@@ -58,11 +59,6 @@ struct discovery {
 
 void discovery_start(struct net *net); // Starts peer discovery. Call once the stored records are loaded.
 void discovery_lost(struct net *net);  // Tells peer discovery that a peer has gone offline.
-// Sends discovery beacons if a peer cannot be reached and it is time for the next ones. Call after every
-// event.
-void discovery_tick(struct net *net);
-// Returns the monotonic time at which discovery_tick() next has work, or UINT64_MAX if it has none.
-uint64_t discovery_deadline_ms(const struct net *net);
 bool discovery_has_failed(const struct net *net); // true if no peer was found for a minute
 
 // Sends a beacon to `address`, asking any fleet node there to reply.

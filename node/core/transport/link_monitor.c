@@ -165,18 +165,25 @@ void link_monitor_advance(struct net *net)
             advance_link(net, net->links.items[i]);
 }
 
+static uint64_t idle_limit_ms(const struct net *net, const struct link *link)
+{
+    const bool is_slow = fleet_pace(net->fleet, &link->node) != PROFILE_LAN;
+    if (links_is_relayed(link))
+        return is_slow ? LINKS_IDLE_MS : LINK_MONITOR_KEEP_MS;
+    return is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS;
+}
+
 static bool has_expired(const struct net *net, const struct link *link)
 {
     const uint64_t now_ms = net->self->now_ms;
     if (!link->is_open)
         return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip);
-    const bool is_slow = fleet_pace(net->fleet, &link->node) != PROFILE_LAN;
-    if (!links_is_relayed(link))
-        return now_ms - link->used_ms > (is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS);
+    if (now_ms - link->used_ms > idle_limit_ms(net, link))
+        return true;
     // The limit on a ping's age stops a malicious relay from holding a link by passing on a byte at a time.
-    return now_ms - link->used_ms > (is_slow ? LINKS_IDLE_MS : LINK_MONITOR_KEEP_MS) ||
-           (link->ping_ms && now_ms - link->ping_ms > LINKS_IDLE_MS) ||
-           (link->is_stalled && now_ms > stall_ms(net, link) + LINK_MONITOR_SILENT_MS);
+    return links_is_relayed(link) &&
+           ((link->ping_ms && now_ms - link->ping_ms > LINKS_IDLE_MS) ||
+            (link->is_stalled && now_ms > stall_ms(net, link) + LINK_MONITOR_SILENT_MS));
 }
 
 // Marks the direct links that get keepalives.
@@ -198,15 +205,31 @@ static void mark_kept(struct net *net)
     }
 }
 
-void link_monitor_tick(struct net *net)
+static void review(void *context, struct timeout *timer)
 {
+    struct net *net = context;
     mark_kept(net);
-    reachability_tick(net);
+    if (reachability_review(net))
+        link_monitor_review_soon(net);
     for (size_t i = net->links.count; i-- > 0;) {
         struct link *link = net->links.items[i];
-        if (has_expired(net, link))
+        if (has_expired(net, link)) {
             links_close(net, link);
+            continue;
+        }
+        keep_alive(net, link);
+        if (link->is_open && links_is_relayed(link))
+            paths_redial(net, paths_get(net, &link->node));
+        // Nothing but idleness can happen to a plain direct link.
+        if (link->is_open && !link->is_kept && !links_is_relayed(link))
+            timer_start_lazy(&net->timers, timer, link->used_ms + idle_limit_ms(net, link) + 1, review, net);
         else
-            keep_alive(net, link);
+            link_monitor_review_soon(net);
     }
+}
+
+void link_monitor_review_soon(struct net *net)
+{
+    timer_start_lazy(&net->timers, &net->paths.review_timer, timer_next_second_ms(net->self->now_ms), review,
+                     net);
 }

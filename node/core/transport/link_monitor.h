@@ -35,10 +35,10 @@ void link_monitor_on_received(struct net *net, struct link *link); // call when 
 void link_monitor_on_open(struct net *net, const struct link *opened); // checks the other links to its node
 void link_monitor_on_ping(struct net *net, struct link *link);
 void link_monitor_on_pong(struct net *net, struct link *link);
-// Sends the pings that are due, marks stalled links and closes dead relayed links. Called by paths_advance().
+// Sends the pings that are due, marks stalled links and closes dead relayed links. See paths_wake().
 void link_monitor_advance(struct net *net);
-// Chooses the links that get keepalives, and closes idle links and unfinished handshakes. Call once per
-// second.
-void link_monitor_tick(struct net *net);
+// Starts a review, which chooses the links that get keepalives, closes idle links and unfinished handshakes,
+// and tests reachability. It is repeated for as long as necessary. Call when a link is added.
+void link_monitor_review_soon(struct net *net);
 
 #endif

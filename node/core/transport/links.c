@@ -138,6 +138,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
     *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
+    link_monitor_review_soon(net);
     return link;
 }
 

@@ -6,6 +6,7 @@
 #define NODE_CORE_TRANSPORT_NET_H
 
 #include "node/core/join/join_sessions.h"
+#include "node/core/state/timer_queue.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/keepalive.h"
@@ -17,6 +18,8 @@
 struct net {
     struct self *self;
     struct fleet *fleet;
+    // These timers also run while the node starts, and do not wait behind those of jobs in `self->timers`.
+    struct timer_queue timers;
     struct peers peers;
     struct links links;
     struct paths paths;

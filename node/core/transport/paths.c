@@ -170,6 +170,8 @@ static void run_round(struct net *net, struct path *path)
         (void)relay_open(net, &path->node, &relay);
     if (is_dial_only(net, &path->node))
         return;
+    if (round >= ROUND_RELAY && path->unreachable_ms)
+        net->paths.failing_until_ms = net->self->now_ms + PATHS_PAUSE_MS;
     if (is_slow && round == ROUND_RELAY) // the node may have failed, and its next probe is far off
         gossip_check(net->fleet->gossip, &path->node);
     if (!is_recent(net, path->dialed_ms, PATHS_STAGGER_MS))
@@ -307,7 +309,7 @@ static void on_direct_open(struct net *net, struct path *path, const struct link
     path->redial_ms = path->redial_delay_ms = 0;
 }
 
-static void redial(struct net *net, struct path *path)
+void paths_redial(struct net *net, struct path *path)
 {
     if (net->self->now_ms < path->redial_ms || links_find_working(net, &path->node, true))
         return;
@@ -325,7 +327,7 @@ void paths_on_open(struct net *net, struct link *link)
         path->via = net->paths.last_relay = link->via;
         if (link->is_inbound)
             path->redial_ms = 0; // the other end could not dial us, so dial back now
-        redial(net, path);
+        paths_redial(net, path);
     } else if (!node_id_equal(&link->node, &net->self->id)) {
         on_direct_open(net, path, link);
     }
@@ -366,21 +368,10 @@ void paths_on_closed(struct net *net, const struct link *link)
 
 // --- timers ---
 
-void paths_wake(struct net *net, uint64_t at_ms)
+static void advance(void *context, struct timeout *timer)
 {
-    net->paths.next_ms = MIN_OF(paths_deadline_ms(net), MAX_OF(at_ms, UINT64_C(1)));
-}
-
-uint64_t paths_deadline_ms(const struct net *net)
-{
-    return net->paths.next_ms ? net->paths.next_ms : UINT64_MAX;
-}
-
-void paths_advance(struct net *net)
-{
-    if (net->self->now_ms < paths_deadline_ms(net))
-        return;
-    net->paths.next_ms = 0;
+    struct net *net = context;
+    (void)timer;
     link_monitor_advance(net);
     // A round may insert paths, which only makes this loop visit some of them twice.
     for (size_t i = 0; i < net->paths.count; i++) {
@@ -395,19 +386,9 @@ void paths_advance(struct net *net)
     }
 }
 
-void paths_tick(struct net *net)
+void paths_wake(struct net *net, uint64_t at_ms)
 {
-    net->paths.has_unreachable = false;
-    for (size_t i = 0; i < net->paths.count; i++) {
-        const struct path *path = net->paths.items[i];
-        net->paths.has_unreachable |= path->unreachable_ms && paths_unreachable_ms(net, &path->node) &&
-                                      !fleet_is_offline(net->fleet, &path->node);
-    }
-    for (size_t i = net->links.count; i-- > 0;) {
-        const struct link *link = net->links.items[i];
-        if (links_is_relayed(link) && link->is_open)
-            redial(net, paths_get(net, &link->node));
-    }
+    timer_start(&net->timers, &net->paths.timer, at_ms, advance, net);
 }
 
 // --- for other modules and for users ---

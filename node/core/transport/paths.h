@@ -22,6 +22,7 @@
 #ifndef NODE_CORE_TRANSPORT_PATHS_H
 #define NODE_CORE_TRANSPORT_PATHS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/peer/message.h"
@@ -74,9 +75,10 @@ struct path { // what this node knows about reaching one other node; times are m
 struct paths {
     struct path **items; // owned; sorted by node id
     size_t count, capacity;
-    struct node_id last_relay; // the relay that worked most recently, for any node
-    uint64_t next_ms;          // earliest timer of a search or of link_monitor.h, or 0 if there is none
-    bool has_unreachable;      // at the last tick, paths_unreachable_ms() was not 0 for some live node
+    struct node_id last_relay;   // the relay that worked most recently, for any node
+    struct timeout timer;        // the next round of any search, or the next ping or stall of any link
+    struct timeout review_timer; // see link_monitor_review_soon()
+    uint64_t failing_until_ms;   // up to this time, paths_unreachable_ms() may be long for some live node
 };
 
 void paths_deinit(struct paths *paths);
@@ -106,9 +108,9 @@ void paths_on_open(struct net *net, struct link *link);               // the lin
 void paths_on_closed(struct net *net, const struct link *link);       // the link was removed
 void paths_on_dial_back(struct net *net, const struct node_id *from); // `from` asks this node to dial it
 
-void paths_wake(struct net *net, uint64_t at_ms);  // makes paths_advance() run at `at_ms` or earlier
-void paths_advance(struct net *net);               // runs the timers that are due; call after every event
-uint64_t paths_deadline_ms(const struct net *net); // UINT64_MAX if idle
-void paths_tick(struct net *net); // dials the nodes that are reached through relays; call once per second
+// Dials a node that is reached through a relay, if the backoff allows it.
+void paths_redial(struct net *net, struct path *path);
+// Has the searches and link_monitor_advance() run at the monotonic time `at_ms` or earlier.
+void paths_wake(struct net *net, uint64_t at_ms);
 
 #endif

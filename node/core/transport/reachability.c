@@ -159,12 +159,15 @@ static void keep_home_relays(struct net *net)
     }
 }
 
-void reachability_tick(struct net *net)
+bool reachability_review(struct net *net)
 {
-    if (fleet_is_out(net->fleet))
-        return;
-    doubt_kept_links(net);
-    request_test(net);
-    if (net->fleet->is_outbound_only)
-        keep_home_relays(net);
+    const struct reachability *state = &net->reachability;
+    if (!fleet_is_out(net->fleet)) {
+        doubt_kept_links(net);
+        request_test(net);
+        if (net->fleet->is_outbound_only)
+            keep_home_relays(net);
+    }
+    const bool may_test = net->links.count || !node_id_is_zero(&state->tester);
+    return net->fleet->is_outbound_only || state->is_awaited || (!state->is_dialable && may_test);
 }

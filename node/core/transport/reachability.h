@@ -43,8 +43,8 @@ void reachability_moved(struct net *net); // this node's addresses have changed
 void reachability_on_request(struct net *net, const struct node_id *from);  // `from` asks to be tested
 void reachability_on_test_closed(struct net *net, const struct link *link); // reports the result
 void reachability_on_result(struct net *net, const struct node_id *from, bool has_passed);
-// Starts a test if one is due, and opens and marks the links to the home relays. Called by
-// link_monitor_tick().
-void reachability_tick(struct net *net);
+// Starts a test if one is due, and opens and marks the links to the home relays. Returns true if it must be
+// called again in a second.
+bool reachability_review(struct net *net);
 
 #endif

@@ -76,6 +76,10 @@ static void stalled_owner_loses_its_jobs_and_gets_them_back(void **state)
         const uint64_t starts = node->started_count;
         assert_in_range(starts_within(sim, "tick", MINUTES(2)), 59, 61);
         assert_int_equal(node->started_count, starts);
+        // A suspicion of a starved node can end in its death, which `status` then reports instead.
+        for (int i = 0;
+             i < 100 && fleet_state_of(&sim->nodes[1]->core->fleet, &node->core->self.id) != FLEET_ALIVE; i++)
+            sim_run(sim, 100);
         assert_true(status_reports(sim->nodes[1], CAUSES[fault]));
         set_fault(node, fault, false);
         sim_run(sim, SECONDS(15));

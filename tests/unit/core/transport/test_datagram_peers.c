@@ -82,15 +82,15 @@ static void starting_node_retries_until_a_peer_answers(void **state)
     (void)count_datagrams();
     for (int i = 0; i < 3; i++) {
         support_core_advance(core, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS);
-        assert_true(peers_deadline_ms(&core->net) <= core->self.now_ms);
-        peers_advance(&core->net);
+        assert_true(timer_expiry_ms(&core->net.timers, &core->net.peers.retry_timer) <= core->self.now_ms);
+        (void)timer_queue_run(&core->net.timers, core->self.now_ms);
         assert_int_equal(count_datagrams(), 1);
     }
     core->net.peers.is_introduced = true;
-    support_core_advance(core, PEERS_RETRY_MS);
-    peers_advance(&core->net);
+    support_core_advance(core, 2 * PEERS_RETRY_MS);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(count_datagrams(), 0);
-    assert_true(peers_deadline_ms(&core->net) == UINT64_MAX);
+    assert_true(timer_expiry_ms(&core->net.timers, &core->net.peers.retry_timer) == UINT64_MAX);
 }
 
 static void expelled_node_sends_nothing(void **state)
@@ -99,9 +99,9 @@ static void expelled_node_sends_nothing(void **state)
     core->self.is_expelled = true;
     send();
     peers_request_session(&core->net, &other, &there);
-    peers_advance(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(count_datagrams(), 0);
-    assert_true(peers_deadline_ms(&core->net) == UINT64_MAX);
+    assert_true(timer_expiry_ms(&core->net.timers, &core->net.peers.retry_timer) == UINT64_MAX);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_core_tear_down)

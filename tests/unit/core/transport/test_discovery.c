@@ -21,7 +21,7 @@ static struct calls tick(void)
     struct calls calls = {0};
     const struct effect *effect;
     support_core_drain(core);
-    discovery_tick(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     while ((effect = support_core_next(core, EFFECT_DATAGRAM))) {
         struct beacon beacon;
         assert_true(beacon_open(effect->is.datagram.data, core->net.discovery.key, &beacon));
@@ -36,7 +36,7 @@ static struct calls tick(void)
 // Advances to the next discovery deadline, runs the tick and returns the counts of beacons sent.
 static struct calls next(uint64_t *ret_waited_ms)
 {
-    *ret_waited_ms = discovery_deadline_ms(&core->net) - core->self.now_ms;
+    *ret_waited_ms = timer_expiry_ms(&core->net.timers, &core->net.discovery.timer) - core->self.now_ms;
     support_core_advance(core, (int64_t)*ret_waited_ms);
     return tick();
 }
@@ -91,7 +91,8 @@ static void no_beacons_while_all_members_are_alive(void **state)
     }
     assert_int_equal(waited_ms, DISCOVERY_WAIT_MS_MAX);
     discovery_lost(&core->net); // another member is still alive
-    assert_true(discovery_deadline_ms(&core->net) > core->self.now_ms + 2 * DISCOVERY_FIRST_MS);
+    assert_true(timer_expiry_ms(&core->net.timers, &core->net.discovery.timer) >
+                core->self.now_ms + 2 * DISCOVERY_FIRST_MS);
 }
 
 static void nodes_share_the_search_for_a_dead_member(void **state)

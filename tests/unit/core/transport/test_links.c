@@ -83,14 +83,14 @@ static void idle_link_is_closed(void **state)
     assert_true(send_probe(&other, bytes_of_text("hello")));
     links_find_node(&core->net, &other)->is_open = true;
     support_core_advance(core, LINKS_IDLE_MS);
-    link_monitor_tick(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(core->net.links.count, 1);
     support_core_advance(core, 1);
-    link_monitor_tick(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(core->net.links.count, 0);
     assert_true(send_probe(&other, bytes_of_text("hello")));
     support_core_advance(core, LIMIT_HANDSHAKE_MS + 1); // a link that never opened times out sooner
-    link_monitor_tick(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(core->net.links.count, 0);
 }
 
@@ -99,7 +99,7 @@ static void idle_link_is_closed(void **state)
 static void advance(int64_t ms)
 {
     support_core_advance(core, ms);
-    paths_advance(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
 }
 
 static void search_until_relays_are_tried(const struct node_id *far)
@@ -140,7 +140,7 @@ static void more_relays_are_tried_in_each_round(void **state)
     assert_int_equal(relay_count(&core->net), 2 * RELAY_SEARCH_WIDTH);
     // Relayed links get no close notification from a dead relay, so they must time out
     support_core_advance(core, LIMIT_HANDSHAKE_MS + 1);
-    link_monitor_tick(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     assert_int_equal(relay_count(&core->net), 0);
 }
 
@@ -155,7 +155,7 @@ static void message_outlives_a_failed_dial_until_it_expires(void **state)
     assert_int_equal(paths_unreachable_ms(&core->net, &far), PATHS_QUEUE_MS - 1);
     advance(PATHS_ROUND_MS);
     assert_int_equal(support_core_count_sent(core, &far, MESSAGE_PROBE), 0);
-    assert_int_equal(paths_deadline_ms(&core->net), UINT64_MAX);
+    assert_int_equal(timer_expiry_ms(&core->net.timers, &core->net.paths.timer), UINT64_MAX);
     advance(PATHS_PAUSE_MS); // nothing is known about a node that nobody tries to reach
     assert_int_equal(paths_unreachable_ms(&core->net, &far), 0);
 }
