@@ -149,6 +149,7 @@ static void become_ready(struct core *core)
     clock_begin(&core->ingest);
     core->self.clock.query_until_ms = core->self.now_ms + CLOCK_QUERY_MS;
     clock_evaluate(&core->ingest);
+    housekeeping_plan_pruning(core);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     member_events_ready(&core->sources);
@@ -504,7 +505,6 @@ static void tick(struct core *core)
     voter_tick(&core->voter);
     vote_wait_tick(&core->schedule);
     run_events_tick(&core->schedule);
-    coalesce_tick(&core->runs);
     peer_reply_tick(&core->api);
     api_tick(&core->api);
     triggers_tick(&core->schedule);
@@ -582,10 +582,8 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
-    *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
     *ret_now_ms = MIN_OF(*ret_now_ms, peer_reply_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
     for (size_t i = 0; i < core->answers.count; i++)

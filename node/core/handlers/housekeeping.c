@@ -18,11 +18,8 @@
 #include "node/core/job/zone_agreement.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
-#include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/replication/provisional_results.h"
-#include "node/core/replication/replication.h"
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
@@ -78,8 +75,7 @@ static void write_cursors(struct core *core, struct job *job)
 static bool is_node_busy(const struct core *core)
 {
     return core->runs.count || core->answers.count || core->takeovers.waiting_count ||
-           core->ledger.anti_entropy.is_walking || core->self.clock.query_until_ms ||
-           core->fleet.clone.seen_ms || stall_detection_is_busy(core);
+           core->self.clock.query_until_ms || core->fleet.clone.seen_ms || stall_detection_is_busy(core);
 }
 
 // Returns true if a deferred round could delay a run of the job or the report of its health.
@@ -216,24 +212,33 @@ static void prune(struct core *core)
     ingest_apply_changes(&core->ingest);
 }
 
+static void prune_and_trim(void *context, struct timeout *timer)
+{
+    struct core *core = context;
+    (void)timer;
+    retention_trim_next(&core->ledger);
+    prune(core);
+    housekeeping_plan_pruning(core);
+}
+
+void housekeeping_plan_pruning(struct core *core)
+{
+    const uint64_t at_ms = (core->self.now_ms / PRUNE_INTERVAL_MS + 1) * PRUNE_INTERVAL_MS;
+    timer_start_lazy(&core->self.timers, &core->prune_timer, at_ms, prune_and_trim, core);
+}
+
 static void start_round(struct core *core)
 {
-    const uint64_t previous_ms =
-        core->housekeeping_ms ? core->housekeeping_ms - INTERVAL_MS : core->self.now_ms;
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     // Recheck all postponed takeover requests from peers, as some may have expired
     takeover_answer_waiting(&core->takeovers, true);
     contact_history_tick(&core->fleet, catch_up_is_running(&core->ledger));
-    replication_tick(&core->ledger);
     stall_detection_tick(core);
-    anti_entropy_tick(&core->ledger);
     zone_agreement_tick(&core->jobs);
-    catch_up_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
-    provisional_tick(&core->ledger);
     poison_guard_tick(&core->schedule);
     clone_tick(core);
     ledger_apply_tick(&core->ingest);
@@ -249,10 +254,6 @@ static void start_round(struct core *core)
                                 .began_ms = core->self.now_ms,
                                 .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
-    if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
-        retention_tick(&core->ledger);
-        prune(core);
-    }
 }
 
 void housekeeping_tick(struct core *core)

@@ -16,9 +16,10 @@
 struct core;
 struct event;
 
-// Runs periodic maintenance; called in every step of the event loop. Starts a round of maintenance once per
-// second and prunes the job table once per minute. A round that is too large for one step is continued in
-// batches in the following steps.
+// Has the job table and the history pruned once per minute from now on.
+void housekeeping_plan_pruning(struct core *core);
+// Starts a round once per second. A round that is too large for one step is continued in the following steps.
+// Call in every step.
 void housekeeping_tick(struct core *core);
 // Keeps the next round from being deferred if the event may have left work for it. Call before the tick.
 void housekeeping_on_event(struct core *core, const struct event *event);

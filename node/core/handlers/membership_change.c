@@ -103,11 +103,18 @@ static void sign_suspicion(struct core *core, const struct member_suspicion *sus
     (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
 }
 
+// Starts the timers of the modules that follow the directory and the state of the members.
+static void announce_change(struct core *core)
+{
+    core->fleet.has_changed = true;
+    provisional_recheck(&core->ledger);
+}
+
 static void apply_directory(struct core *core)
 {
     if (!peers_update(&core->net))
         return;
-    core->fleet.has_changed = true;
+    announce_change(core);
     for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));)
         gossip_set_worker(core->fleet.gossip, &node->id, node->is_worker);
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
@@ -187,7 +194,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
     struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
-    core->fleet.has_changed = true;
+    announce_change(core);
     gossip_set_worker(core->fleet.gossip, id, fleet_is_worker(&core->fleet, id));
     contact_history_on_change(&core->fleet, id);
     member_events_on_change(&core->sources, id);

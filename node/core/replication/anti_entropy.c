@@ -81,15 +81,30 @@ static void query_names(struct ledger *ledger)
         ledger, &(struct anti_entropy_scan){.mode = ANTI_ENTROPY_NAMING, .number = page->number}, &query);
 }
 
+// Sets the timer for the end of the current page, or else for the next comparison.
+static void set_timer(struct ledger *ledger)
+{
+    struct anti_entropy *state = &ledger->anti_entropy;
+    struct self *self = ledger->self;
+    timer_stop(&self->timers, &state->timer);
+    if (state->is_walking)
+        timer_start(&self->timers, &state->timer, state->page.deadline_ms, anti_entropy_advance, ledger);
+    else if (state->is_wanted)
+        timer_start_lazy(&self->timers, &state->timer,
+                         MAX_OF(state->start_ms, timer_next_second_ms(self->now_ms)), anti_entropy_advance,
+                         ledger);
+}
+
 static void end_walk(struct ledger *ledger)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
     state->is_walking = false;
-    if (!state->is_unsettled || state->is_wanted)
-        return;
-    state->is_wanted = true;
-    state->start_ms = ledger->self->now_ms + state->retry_ms;
-    state->retry_ms = backoff_next_ms(&RETRY, state->retry_ms);
+    if (state->is_unsettled && !state->is_wanted) {
+        state->is_wanted = true;
+        state->start_ms = ledger->self->now_ms + state->retry_ms;
+        state->retry_ms = backoff_next_ms(&RETRY, state->retry_ms);
+    }
+    set_timer(ledger);
 }
 
 static bool is_answered(const struct anti_entropy_peer *peer)
@@ -141,13 +156,10 @@ static void end_page_if_answered(struct ledger *ledger)
         end_page(ledger);
 }
 
-void anti_entropy_tick(struct ledger *ledger)
+void anti_entropy_advance(void *context, struct timeout *timer)
 {
-    struct anti_entropy *state = &ledger->anti_entropy;
-    if (state->stand_in_ms && ledger->self->now_ms >= state->stand_in_ms) {
-        state->stand_in_ms = 0;
-        anti_entropy_recheck(ledger);
-    }
+    struct ledger *ledger = context;
+    struct anti_entropy *state = CONTAINER_OF(timer, struct anti_entropy, timer);
     if (state->is_walking && ledger->self->now_ms >= state->page.deadline_ms) {
         state->is_unsettled |= state->page.reading > 0;
         end_page(ledger);
@@ -160,18 +172,19 @@ void anti_entropy_tick(struct ledger *ledger)
         state->page.last[0] = 0;
         query_names(ledger);
     }
+    set_timer(ledger);
 }
 
 bool anti_entropy_is_synced(struct ledger *ledger)
 {
     struct anti_entropy *state = &ledger->anti_entropy;
-    if (!state->is_leaving && state->stand_in_ms)
+    if (!state->is_leaving && timer_is_running(&state->stand_in_timer))
         anti_entropy_recheck(ledger);
     state->is_leaving = true;
     if (!state->is_walking && !state->is_wanted)
         return true;
     state->start_ms = ledger->self->now_ms;
-    anti_entropy_tick(ledger);
+    anti_entropy_advance(ledger, &state->timer);
     return false;
 }
 

@@ -33,6 +33,7 @@
 #include "node/core/effect.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/replication/settled_jobs.h"
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
@@ -131,9 +132,10 @@ struct anti_entropy {
     bool is_wanted;    // a comparison of all jobs with their replicas has been requested
     uint64_t start_ms; // earliest monotonic time at which the next comparison of all jobs may start
     uint64_t retry_ms;
-    uint64_t serial;      // change counter
-    uint64_t stand_in_ms; // monotonic time at which stand-ins are due for the older history, or 0
-    bool is_leaving;      // this node is about to leave, so stand-ins need the older history now
+    uint64_t serial;               // change counter
+    struct timeout timer;          // see anti_entropy_advance()
+    struct timeout stand_in_timer; // expires when stand-ins are due for the older history
+    bool is_leaving;               // this node is about to leave, so stand-ins need the older history now
     bool is_walking, is_unsettled;
     struct anti_entropy_page page;
     struct settled_jobs settled;
@@ -161,7 +163,6 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
 void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer,
                            int64_t at_ms);
 
-void anti_entropy_tick(struct ledger *ledger); // call once per second
 // Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
 bool anti_entropy_is_synced(struct ledger *ledger);
 // Handles a row from a disk query. Returns false if the query belongs to another module.
@@ -175,6 +176,8 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
 
 // --- internal to anti_entropy*.c ---
 
+// Starts a comparison that is due, or ends a page that has timed out. The context is the ledger.
+timer_callback anti_entropy_advance;
 // Submits a disk query under a new id, and keeps a copy of `shape`, which says what to do with the resulting
 // rows.
 void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,

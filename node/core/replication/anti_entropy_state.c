@@ -92,6 +92,13 @@ void anti_entropy_recheck(struct ledger *ledger)
     state->start_ms = state->is_wanted ? MIN_OF(state->start_ms, start_ms) : start_ms;
     state->is_wanted = true;
     state->retry_ms = ANTI_ENTROPY_RETRY_MS;
+    timer_start_lazy(&ledger->self->timers, &state->timer, start_ms, anti_entropy_advance, ledger);
+}
+
+static void recheck_stand_ins(void *ledger, struct timeout *timer)
+{
+    (void)timer;
+    anti_entropy_recheck(ledger);
 }
 
 void anti_entropy_forget(struct ledger *ledger)
@@ -212,8 +219,9 @@ bool anti_entropy_plan(struct ledger *ledger, struct anti_entropy_job *job)
         left_ms > ANTI_ENTROPY_STALE_MS ||
         (has_moved && !has_stand_ins(ledger, &settled->replicas, &job->keys)))
         return true;
-    if (has_moved && !state->stand_in_ms)
-        state->stand_in_ms = ledger->self->now_ms + (uint64_t)left_ms;
+    if (has_moved && !timer_is_running(&state->stand_in_timer))
+        timer_start_lazy(&ledger->self->timers, &state->stand_in_timer,
+                         ledger->self->now_ms + (uint64_t)left_ms, recheck_stand_ins, ledger);
     job->recent_ms = first_changed_ms(ledger, local, settled->stale_ms);
     // The newest records of a former replica may be old, and the replicas would have to read all later ones.
     if (settled_replicas_has(&settled->replicas, &ledger->self->id))

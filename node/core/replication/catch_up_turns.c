@@ -24,7 +24,7 @@ void catch_up_deinit(struct catch_up *catch_up)
 static void next_turn(struct ledger *ledger)
 {
     struct catch_up *state = &ledger->catch_up;
-    if (state->query || state->until_ms || !state->count)
+    if (state->query || timer_is_running(&state->timer) || !state->count)
         return;
     struct catch_up_offer *offer = &state->offers[0];
     state->sender = offer->from;
@@ -37,9 +37,10 @@ static void next_turn(struct ledger *ledger)
     SORTED_REMOVE(state->offers, state->count, 0);
 }
 
-static void end_turn(struct ledger *ledger)
+static void end_turn(void *context, struct timeout *timer)
 {
-    ledger->catch_up.until_ms = 0;
+    struct ledger *ledger = context;
+    timer_stop(&ledger->self->timers, timer);
     next_turn(ledger);
 }
 
@@ -73,7 +74,8 @@ void catch_up_row(struct ledger *ledger, struct bytes missing)
         .number = state->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
     message_offer_encode(&reply, &body);
     if (links_send(ledger->net, &state->sender, MESSAGE_MISSING, buffer_view(&body)) && reply.count)
-        state->until_ms = ledger->self->now_ms + CATCH_UP_TURN_MS;
+        timer_start_lazy(&ledger->self->timers, &state->timer, ledger->self->now_ms + CATCH_UP_TURN_MS,
+                         end_turn, ledger);
 }
 
 void catch_up_rows_done(struct ledger *ledger)
@@ -89,13 +91,7 @@ void catch_up_received(struct ledger *ledger, const struct node_id *from, size_t
     if (count && worker_rule_from(ledger->fleet, from, WORKER_MESSAGE, MESSAGE_CATCH_UP) == WORKER_ALLOWED)
         state->quiet_ms = ledger->self->now_ms + CATCH_UP_QUIET_MS;
     if (!count && node_id_equal(from, &state->sender))
-        end_turn(ledger);
-}
-
-void catch_up_tick(struct ledger *ledger)
-{
-    if (ledger->self->now_ms >= ledger->catch_up.until_ms)
-        end_turn(ledger);
+        end_turn(ledger, &state->timer);
 }
 
 bool catch_up_is_running(const struct ledger *ledger)

@@ -14,6 +14,7 @@
 #ifndef NODE_CORE_REPLICATION_CATCH_UP_TURNS_H
 #define NODE_CORE_REPLICATION_CATCH_UP_TURNS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
@@ -33,10 +34,10 @@ struct catch_up_offer {
 struct catch_up {
     struct catch_up_offer *offers; // owned; waiting, oldest first
     size_t count, capacity;
-    struct node_id sender; // the peer whose turn it is, if `query` or `until_ms` is set
+    struct node_id sender; // the peer whose turn it is, if `query` is set or `timer` runs
     uint64_t number;       // number of the offer being served
     uint64_t query;        // id of the disk lookup in progress, or 0
-    uint64_t until_ms;     // monotonic time at which the wait for the batch ends, or 0 if none is awaited
+    struct timeout timer;  // ends the wait for the batch
     uint64_t quiet_ms;     // monotonic time from which the catch-up counts as over
 };
 
@@ -49,7 +50,6 @@ void catch_up_received(struct ledger *ledger, const struct node_id *from, size_t
 // These two functions receive the list of missing ids, and the end, of the disk lookup for an offer.
 void catch_up_row(struct ledger *ledger, struct bytes missing);
 void catch_up_rows_done(struct ledger *ledger);
-void catch_up_tick(struct ledger *ledger); // ends an overdue turn; call once per second
 // Returns true while missing records are arriving. The history on disk may then have claims whose results are
 // still to come.
 bool catch_up_is_running(const struct ledger *ledger);

@@ -67,6 +67,27 @@ static void write_item(struct ledger *ledger, size_t at)
     remove_item(&ledger->provisional, at);
 }
 
+static void write_overdue(void *context, struct timeout *timer)
+{
+    struct ledger *ledger = context;
+    for (size_t i = 0; i < ledger->provisional.count;) {
+        const struct provisional_item *item = &ledger->provisional.items[i];
+        if (ledger->self->now_ms >= item->until_ms || fleet_is_offline(ledger->fleet, &item->signer))
+            write_item(ledger, i);
+        else
+            i++;
+    }
+    if (ledger->provisional.count)
+        timer_start_lazy(&ledger->self->timers, timer, ledger->provisional.items[0].until_ms, write_overdue,
+                         ledger);
+}
+
+void provisional_recheck(struct ledger *ledger)
+{
+    timer_start_lazy(&ledger->self->timers, &ledger->provisional.timer,
+                     timer_next_second_ms(ledger->self->now_ms), write_overdue, ledger);
+}
+
 void provisional_add(struct ledger *ledger, const struct event_row *row)
 {
     struct provisional *provisional = &ledger->provisional;
@@ -83,6 +104,7 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
                                       .occurrence = *row_occurrence(row),
                                       .until_ms = ledger->self->now_ms + PROVISIONAL_MS};
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
+    provisional_recheck(ledger);
 }
 
 // Returns true if the record in `row` replaces `item`, a result that is kept only in memory. A record whose
@@ -111,15 +133,4 @@ void provisional_write_job(struct ledger *ledger, const char *job)
             write_item(ledger, i);
         else
             i++;
-}
-
-void provisional_tick(struct ledger *ledger)
-{
-    for (size_t i = 0; i < ledger->provisional.count;) {
-        const struct provisional_item *item = &ledger->provisional.items[i];
-        if (ledger->self->now_ms >= item->until_ms || fleet_is_offline(ledger->fleet, &item->signer))
-            write_item(ledger, i);
-        else
-            i++;
-    }
 }

@@ -10,6 +10,7 @@
 #define NODE_CORE_REPLICATION_PROVISIONAL_RESULTS_H
 
 #include "node/core/event.h"
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
@@ -37,6 +38,7 @@ struct provisional_item { // one result or skip record from another node
 struct provisional {
     struct provisional_item *items; // owned, oldest first
     size_t count, capacity;
+    struct timeout timer;
 };
 
 void provisional_deinit(struct provisional *provisional);
@@ -52,6 +54,7 @@ void provisional_add(struct ledger *ledger, const struct event_row *row);
 void provisional_forget(struct ledger *ledger, const struct event_row *row);
 // Writes to disk all results and skip records of the job that this node keeps in memory for other nodes.
 void provisional_write_job(struct ledger *ledger, const char *job);
-void provisional_tick(struct ledger *ledger); // writes overdue items; call once per second
+// Has the items of offline nodes written within a second. Call when a node may have gone offline.
+void provisional_recheck(struct ledger *ledger);
 
 #endif

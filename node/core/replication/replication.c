@@ -33,7 +33,7 @@ void replication_deinit(struct replication *replication)
         item_free(&replication->items[i]);
     free(replication->items);
     free(replication->receipts);
-    *replication = (struct replication){0};
+    *replication = (struct replication){.timer = replication->timer};
 }
 
 static void remove_item(struct replication *state, size_t at)
@@ -169,6 +169,22 @@ static void send_item(struct ledger *ledger, struct replication_item *item)
         item->retry_ms = backoff_next_ms(&RESEND, is_first ? 0 : item->retry_ms);
 }
 
+// Sends the overdue records again. The list may be long, so it is searched at most once per second.
+static void resend(void *context, struct timeout *timer)
+{
+    struct ledger *ledger = context;
+    const uint64_t now_ms = ledger->self->now_ms, extra_ms = overload_backoff_ms(ledger->fleet->gossip) / 4;
+    uint64_t next_ms = UINT64_MAX;
+    for (size_t i = 0; i < ledger->replication.count; i++) {
+        struct replication_item *item = &ledger->replication.items[i];
+        if (now_ms - item->sent_ms >= item->retry_ms + extra_ms)
+            send_item(ledger, item);
+        next_ms = MIN_OF(next_ms, item->sent_ms + item->retry_ms);
+    }
+    timer_start_lazy(&ledger->self->timers, timer, MAX_OF(next_ms, timer_next_second_ms(now_ms)), resend,
+                     ledger);
+}
+
 // Queues a record and sends it. Takes ownership of item->holders.
 static void add_item(struct ledger *ledger, const struct replication_item *item, struct bytes envelope)
 {
@@ -188,6 +204,7 @@ static void add_item(struct ledger *ledger, const struct replication_item *item,
     for (size_t i = 0; added->awaits_turn && i < added->holder_count; i++)
         if (links_find_working(ledger->net, &added->holders[i].id, false))
             offer(ledger, added, &added->holders[i]);
+    timer_start_lazy(&ledger->self->timers, &state->timer, added->sent_ms + added->retry_ms, resend, ledger);
 }
 
 void replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
@@ -303,16 +320,6 @@ void replication_drained(struct ledger *ledger)
             offer(ledger, item, holder);
             item->sent_ms = ledger->self->now_ms;
         }
-    }
-}
-
-void replication_tick(struct ledger *ledger)
-{
-    for (size_t i = 0; i < ledger->replication.count; i++) {
-        struct replication_item *item = &ledger->replication.items[i];
-        if (ledger->self->now_ms - item->sent_ms >=
-            item->retry_ms + overload_backoff_ms(ledger->fleet->gossip) / 4)
-            send_item(ledger, item);
     }
 }
 

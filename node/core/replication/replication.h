@@ -11,6 +11,7 @@
 #ifndef NODE_CORE_REPLICATION_REPLICATION_H
 #define NODE_CORE_REPLICATION_REPLICATION_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
@@ -62,8 +63,10 @@ struct replication {
     size_t count, capacity;
     struct replication_receipt *receipts; // owned
     size_t receipt_count, receipt_capacity;
+    struct timeout timer; // the next resend of any item
 };
 
+// Drops all items and receipts. The struct stays usable.
 void replication_deinit(struct replication *replication);
 
 // Starts replicating a locally signed record about `jobs`. Call directly after writing it.
@@ -113,7 +116,6 @@ void replication_connected(struct ledger *ledger, const struct node_id *node);
 void replication_drained(struct ledger *ledger);
 // Acknowledges the peers' records that have become durable, with one message per peer.
 void replication_settled(struct ledger *ledger);
-void replication_tick(struct ledger *ledger); // resends overdue records; call once per second
 // Handles a peer's acknowledgment: a list of record ids. Returns false if the message is malformed.
 bool replication_acknowledged(struct ledger *ledger, const struct node_id *from, struct bytes body);
 

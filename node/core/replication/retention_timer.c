@@ -77,7 +77,7 @@ bool retention_forget_expired(struct ledger *ledger, const char *name)
     return true;
 }
 
-void retention_tick(struct ledger *ledger)
+void retention_trim_next(struct ledger *ledger)
 {
     const char *name = ledger->retention.next;
     size_t count =

@@ -23,7 +23,7 @@ struct retention {
     char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
 };
 
-void retention_tick(struct ledger *ledger); // call once per minute
+void retention_trim_next(struct ledger *ledger); // call once per minute
 // Deletes the history of the job if it is a transient one that has expired. Returns true in that case.
 bool retention_forget_expired(struct ledger *ledger, const char *name);
 

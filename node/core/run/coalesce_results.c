@@ -35,10 +35,18 @@ uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key)
     return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
 }
 
+static void write_overdue(void *runs, struct timeout *timer)
+{
+    (void)timer;
+    coalesce_write_all(runs);
+}
+
 static void start_timer(struct runs *runs)
 {
     if (!runs->held.result_count && !runs->held.skip_count)
-        runs->held.since_ms = runs->self->now_ms;
+        timer_stop(&runs->self->timers, &runs->held.timer); // its items were written early
+    timer_start(&runs->self->timers, &runs->held.timer, runs->self->now_ms + COALESCE_MS, write_overdue,
+                runs);
 }
 
 // --- results ---
@@ -233,16 +241,4 @@ void coalesce_write_job(struct runs *runs, const char *job)
 void coalesce_write_all(struct runs *runs)
 {
     coalesce_write_job(runs, "");
-}
-
-void coalesce_tick(struct runs *runs)
-{
-    if (coalesce_deadline_ms(runs) <= runs->self->now_ms)
-        coalesce_write_all(runs);
-}
-
-uint64_t coalesce_deadline_ms(const struct runs *runs)
-{
-    const struct coalesce *held = &runs->held;
-    return held->result_count || held->skip_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
 }

@@ -17,6 +17,7 @@
 #ifndef NODE_CORE_RUN_COALESCE_RESULTS_H
 #define NODE_CORE_RUN_COALESCE_RESULTS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/record/ledger_records.h"
 
 struct job;
@@ -45,7 +46,7 @@ struct coalesce_skip {
 };
 
 struct coalesce {
-    uint64_t since_ms;               // monotonic time at which the oldest item was buffered
+    struct timeout timer;            // runs from when the oldest item was buffered
     struct coalesce_result *results; // owned
     size_t result_count, result_capacity;
     struct coalesce_skip *skips; // owned; one entry per range
@@ -70,8 +71,5 @@ void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t s
 void coalesce_write_job(struct runs *runs, const char *job);
 void coalesce_write_skips(struct runs *runs, const char *job);
 void coalesce_write_all(struct runs *runs);
-void coalesce_tick(struct runs *runs); // writes the buffer once it is due; call after every event
-// Returns when the buffered results must be written, or UINT64_MAX if there are none
-uint64_t coalesce_deadline_ms(const struct runs *runs);
 
 #endif

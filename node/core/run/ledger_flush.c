@@ -191,6 +191,7 @@ void ledger_flush(struct runs *runs)
     for (size_t i = 0; i < writer->skip_count; i++)
         answer_cause_settled(runs->answers, runs->ledger->net, &writer->skips[i].occurrence.cause);
     ledger_writer_clear(writer);
+    timer_stop(&runs->self->timers, &runs->batch_timer);
 }
 
 void ledger_flush_step(struct runs *runs)
@@ -200,9 +201,6 @@ void ledger_flush_step(struct runs *runs)
     bool expects_more = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->batch_ms;
     if (has_others || !expects_more || writer->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_flush(runs);
-}
-
-uint64_t ledger_flush_deadline_ms(const struct runs *runs)
-{
-    return runs->ledger->writer.result_count ? MAX_OF(runs->batch_ms, runs->self->now_ms) : UINT64_MAX;
+    else if (writer->result_count)
+        timer_start(&runs->self->timers, &runs->batch_timer, runs->batch_ms, NULL, NULL);
 }

@@ -22,7 +22,5 @@ void ledger_flush(struct runs *runs);
 // Calls ledger_flush() after an event has been handled, unless results are being collected for a group
 // commit.
 void ledger_flush_step(struct runs *runs);
-// Returns the monotonic time at which the batched items must be written, or UINT64_MAX if there are none
-uint64_t ledger_flush_deadline_ms(const struct runs *runs);
 
 #endif

@@ -84,6 +84,7 @@ struct runs {
     // Monotonic time until which results are collected for one group commit (ledger_flush.h), or 0 if none
     // are.
     uint64_t batch_ms;
+    struct timeout batch_timer; // ends a step at that time if results are waiting
     struct coalesce held;
     struct run_name last_freed; // the last run that freed a slot by ending or being frozen
 };

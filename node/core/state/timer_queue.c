@@ -104,7 +104,8 @@ bool timer_queue_run(struct timer_queue *timers, uint64_t now_ms)
         assert(slot.timer->slot == first.index + 1);
         timer_stop(timers, slot.timer);
         timers->current = slot.timer;
-        slot.on_expiry(slot.context, slot.timer);
+        if (slot.on_expiry)
+            slot.on_expiry(slot.context, slot.timer);
         timers->current = NULL;
     }
     return false;

@@ -35,7 +35,7 @@ struct timer_queue {               // a zeroed struct has no timers
 
 void timer_queue_deinit(struct timer_queue *timers);
 // Makes the timer expire at `at_ms`, unless it already runs and expires earlier. UINT64_MAX stands for never.
-// A running timer keeps its callback and context.
+// A running timer keeps its callback and context. Without a callback, it only causes a step of the core.
 void timer_start(struct timer_queue *timers, struct timeout *timer, uint64_t at_ms, timer_callback *on_expiry,
                  void *context);
 // Like timer_start(), for a lazy timer. A timer that was started both ways expires once, at the earlier time.

@@ -350,12 +350,12 @@ void __wrap_replication_record(struct ledger *ledger, const struct hash *id, str
         __real_replication_record(ledger, id, envelope, jobs, job_count);
 }
 
-WRAP(void, anti_entropy_tick, struct ledger *ledger);
+WRAP(void, anti_entropy_advance, void *ledger, struct timeout *timer);
 
-void __wrap_anti_entropy_tick(struct ledger *ledger)
+void __wrap_anti_entropy_advance(void *ledger, struct timeout *timer)
 {
     if (!is_planted(NO_ANTI_ENTROPY))
-        __real_anti_entropy_tick(ledger);
+        __real_anti_entropy_advance(ledger, timer);
 }
 
 WRAP(void, peer_query_fleet, struct ingest *ingest, struct answer *answer, struct effect_query *query);

@@ -54,7 +54,7 @@ static uint64_t compare(void)
 {
     anti_entropy_changed(ledger, &replica);
     support_core_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
-    anti_entropy_tick(ledger);
+    support_core_run_timers(core);
     answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
     answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
     struct arena arena = {0};
@@ -100,7 +100,7 @@ static void matching_digests_end_the_exchange(void **state)
     assert_true(anti_entropy_is_synced(ledger));
     anti_entropy_recheck(ledger); // recheck the replica sets, which are unchanged
     support_core_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
-    anti_entropy_tick(ledger);
+    support_core_run_timers(core);
     answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
     assert_null(support_core_next(core, EFFECT_QUERY));
     assert_int_equal(support_core_count_sent(core, &replica, MESSAGE_COMPARE), 1);
@@ -162,11 +162,11 @@ static void unresponsive_replica_is_retried_with_backoff(void **state)
     (void)compare();
     for (int i = 0; i < 4; i++, again_ms *= 2) {
         support_core_advance(core, ANTI_ENTROPY_TIMEOUT_MS);
-        anti_entropy_tick(ledger);
+        support_core_run_timers(core);
         assert_false(ledger->anti_entropy.is_walking);
         assert_int_equal(ledger->anti_entropy.start_ms, core->self.now_ms + again_ms);
         support_core_advance(core, (int64_t)again_ms);
-        anti_entropy_tick(ledger);
+        support_core_run_timers(core);
         answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
         answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
     }
@@ -272,10 +272,10 @@ static void peers_take_turns_and_a_silent_one_loses_its_turn(void **state)
     catch_up_received(ledger, &replica, 0);
     assert_true(serves_next_offer());
     assert_true(catch_up_on_offer(ledger, &replica, buffer_view(&body)));
-    catch_up_tick(ledger);
+    support_core_run_timers(core);
     assert_false(serves_next_offer());
     support_core_advance(core, CATCH_UP_TURN_MS);
-    catch_up_tick(ledger);
+    support_core_run_timers(core);
     assert_true(serves_next_offer());
 }
 

@@ -77,7 +77,7 @@ static void range_result_replaces_the_provisional_ones_it_covers(void **state)
     receive(OTHER, &range, forget);
     assert_int_equal(core->ledger.provisional.count, 1);
     support_core_advance(core, PROVISIONAL_MS);
-    provisional_tick(&core->ledger);
+    support_core_run_timers(core);
     assert_int_equal(count_written(), 1);
     assert_int_equal(core->ledger.provisional.count, 0);
 }
@@ -106,10 +106,12 @@ static void results_of_a_departed_node_are_written_at_once(void **state)
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     const struct ledger_result result = result_at("main/poll", 1);
     receive(OTHER, &result, add);
-    provisional_tick(&core->ledger);
+    support_core_run_timers(core);
     assert_int_equal(count_written(), 0);
     support_core_lose(core, &other);
-    provisional_tick(&core->ledger);
+    provisional_recheck(&core->ledger);
+    support_core_advance(core, 1000);
+    support_core_run_timers(core);
     assert_int_equal(count_written(), 1);
 }
 

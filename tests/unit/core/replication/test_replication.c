@@ -54,10 +54,10 @@ static void record_is_resent_to_a_silent_replica(void **state)
     assert_int_equal(count_sent(&second), 1);
     acknowledge(&first, &record);
     support_core_advance(core, REPLICATION_RETRY_MS - 1);
-    replication_tick(&core->ledger);
+    support_core_run_timers(core);
     assert_int_equal(count_sent(&second), 1);
     support_core_advance(core, 1);
-    replication_tick(&core->ledger);
+    support_core_run_timers(core);
     assert_int_equal(count_sent(&first), 1);
     assert_int_equal(count_sent(&second), 2);
     assert_true(replication_is_pending(&core->ledger));

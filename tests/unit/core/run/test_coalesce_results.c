@@ -85,16 +85,17 @@ static void buffer_is_flushed_after_ten_seconds(void **state)
 {
     (void)state;
     struct job *job = job_every(SECOND_MS);
-    assert_true(coalesce_deadline_ms(&core->runs) == UINT64_MAX);
+    assert_true(timer_expiry_ms(&core->self.timers, &core->runs.held.timer) == UINT64_MAX);
     assert_true(end_at(job, 1));
-    assert_int_equal(coalesce_deadline_ms(&core->runs), core->self.now_ms + COALESCE_MS);
+    assert_int_equal(timer_expiry_ms(&core->self.timers, &core->runs.held.timer),
+                     core->self.now_ms + COALESCE_MS);
     support_core_advance(core, COALESCE_MS - 1);
-    coalesce_tick(&core->runs);
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.result_count, 0);
     support_core_advance(core, 1);
-    coalesce_tick(&core->runs);
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.result_count, 1);
-    assert_true(coalesce_deadline_ms(&core->runs) == UINT64_MAX);
+    assert_true(timer_expiry_ms(&core->self.timers, &core->runs.held.timer) == UINT64_MAX);
 }
 
 static void full_buffer_is_flushed_at_once(void **state)

@@ -204,11 +204,12 @@ static void consecutive_results_are_batched_while_runs_are_queued(void **state)
     for (int i = 0; i <= 2 * LIMIT_LEDGER_ITEM_COUNT_MAX; i++)
         count += end_run(job, 3 + i);
     assert_int_equal(count, 2);
-    assert_int_equal(ledger_flush_deadline_ms(&core->runs), core->self.now_ms + LEDGER_FLUSH_BATCH_MS);
+    assert_int_equal(timer_expiry_ms(&core->self.timers, &core->runs.batch_timer),
+                     core->self.now_ms + LEDGER_FLUSH_BATCH_MS);
     support_core_advance(core, LEDGER_FLUSH_BATCH_MS);
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
-    assert_true(ledger_flush_deadline_ms(&core->runs) == UINT64_MAX);
+    assert_true(timer_expiry_ms(&core->self.timers, &core->runs.batch_timer) == UINT64_MAX);
     support_core_advance(core, LEDGER_FLUSH_BATCH_MS);
     assert_true(end_run(job, 1000)); // no recent result precedes this one, so it is signed at once
 }
