@@ -231,7 +231,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_HELLO:
         slots_changed(core, frame->slots);
         memcpy(core->sources.check.boot, frame->boot, sizeof core->sources.check.boot);
-        core->runs.needs_resume = true;
+        run_events_resume(&core->schedule);
         return;
     case FRAME_HEARTBEAT:
         // A heartbeat means that the runner has reported all running processes, because it sends those first
@@ -484,7 +484,7 @@ static void handle_resume(struct core *core, uint64_t gap_ms)
     if (gap_ms > CORE_SUSPEND_MS)
         peers_renew(&core->net);
     core->fleet.returned_ms = core->self.now_ms;
-    core->runs.needs_resume = true;
+    run_events_resume(&core->schedule);
     fleet_dirty(&core->fleet);
 }
 
@@ -503,8 +503,7 @@ static void tick(struct core *core)
     if (!core->self.effort.is_brief)
         core->has_jobs_due = schedule_run_due(&core->schedule);
     voter_tick(&core->voter);
-    vote_wait_tick(&core->schedule);
-    run_events_tick(&core->schedule);
+    vote_wait_take_own(&core->schedule);
     peer_reply_tick(&core->api);
     api_tick(&core->api);
     triggers_tick(&core->schedule);
@@ -577,7 +576,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
         return;
     if (has_leftover_work(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(housekeeping_deadline_ms(core), runs_deadline_ms(&core->runs)));
+    *ret_now_ms = MIN_OF(*ret_now_ms, housekeeping_deadline_ms(core));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));

@@ -11,6 +11,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
+#include "node/core/scheduler/run_events.h"
 #include "node/core/state/outbox.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
@@ -131,7 +132,7 @@ static void become_active(struct core *core, uint64_t generation)
         "the node this machine was cloned from is no longer reachable; this machine takes over its identity");
     event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_ACTIVE);
     core->fleet.returned_ms = core->self.now_ms;
-    core->runs.needs_resume = true;
+    run_events_resume(&core->schedule);
     refute(core, generation);
     fleet_dirty(&core->fleet);
 }

@@ -243,10 +243,8 @@ static void start_round(struct core *core)
     clone_tick(core);
     ledger_apply_tick(&core->ingest);
     reconciler_survey(&core->api);
-    remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
-    remote_dispatch_offer(&core->schedule);
     wake_on_change(core);
     if (!core->round.is_open) // an unfinished round goes on, or its last jobs would never be reached
         core->round =

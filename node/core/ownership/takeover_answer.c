@@ -158,7 +158,7 @@ static void add_running(const struct takeovers *takeovers, struct reply *reply,
         if (is_stuck || strcmp(run->job, entry->job) != 0)
             continue;
         if (vote_wait_can_yield(run)) {
-            takeovers->runs->tick_ms = 0; // run_events_tick() drops the run
+            runs_check_now(takeovers->runs, run); // drops the run
             continue;
         }
         run->is_reported = true;

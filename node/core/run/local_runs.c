@@ -119,7 +119,14 @@ void runs_remove(struct runs *runs, struct run *run)
         runs->last_freed = runs_name_of(run);
         queue_remove(&runs->jobs->queue, run->entry);
     }
+    timer_stop(&runs->self->timers, &run->timer);
     run_free(run);
+}
+
+void runs_check_now(struct runs *runs, struct run *run)
+{
+    if (timer_is_running(&run->timer))
+        timer_start(&runs->self->timers, &run->timer, runs->self->now_ms, NULL, NULL); // keeps its callback
 }
 
 struct run_name runs_name_of(const struct run *run)
@@ -203,24 +210,6 @@ void runs_settled(struct runs *runs)
         if (!runs->items[i]->output_ended)
             log_release(runs, &runs->items[i]->log, RUNS_RELEASE_BYTES);
     }
-}
-
-uint64_t runs_deadline_ms(const struct runs *runs)
-{
-    if (runs->needs_resume)
-        return runs->self->now_ms;
-    int64_t limit_ms = INT64_MAX;
-    for (size_t i = 0; i < runs->count; i++) {
-        const struct run *run = runs->items[i];
-        if (run->limit_ms && !run->is_overdue && run->progress.state == ATTEMPT_RUNNING)
-            limit_ms = MIN_OF(limit_ms, run->limit_ms);
-        if (attempt_is_starting(&run->progress) || run->progress.state == ATTEMPT_ENDED ||
-            log_is_waiting(&run->log) || (!run->output_ended && log_can_release(runs, &run->log)))
-            return MAX_OF(runs->tick_ms, runs->self->now_ms);
-    }
-    if (limit_ms == INT64_MAX)
-        return UINT64_MAX;
-    return MAX_OF(runs->tick_ms, runs->self->now_ms + (uint64_t)MAX_OF(limit_ms - runs->self->wall_ms, 0));
 }
 
 size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only)

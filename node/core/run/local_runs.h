@@ -37,6 +37,7 @@ struct run {
     uint32_t attempt;
     struct frame_start start;
     struct attempt_progress progress;
+    struct timeout timer; // runs while the run waits for anything but the runner (scheduler/run_events.c)
     int64_t started_ms;
     uint64_t sent_ms; // monotonic time at which the runner was asked to start the run
     bool is_reported; // a node that took the job over was told that the run is in progress here
@@ -79,8 +80,7 @@ struct runs {
     size_t count, capacity;
     struct run_end **finished; // owned, sorted by id
     size_t finished_count, finished_capacity;
-    bool needs_resume; // the runner starts nothing until it gets a RESUME frame
-    uint64_t tick_ms;  // monotonic time of the next periodic check of all runs
+    struct timeout resume_timer; // see run_events_resume()
     // Monotonic time until which results are collected for one group commit (ledger_flush.h), or 0 if none
     // are.
     uint64_t batch_ms;
@@ -108,6 +108,8 @@ void runs_uncount(struct job *job);
 // revoked.
 void runs_recount(const struct runs *runs, struct job *job);
 void runs_remove(struct runs *runs, struct run *run);
+// Makes the run's timer expire in this step if it is running, as that of a refused run always is.
+void runs_check_now(struct runs *runs, struct run *run);
 struct run_name runs_name_of(const struct run *run);
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
 
@@ -129,7 +131,5 @@ void runs_results_written(struct runs *runs, uint64_t ticket);
 void runs_settled(struct runs *runs);
 // Acknowledges ENDED frames, so that the runner stops repeating them.
 void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count);
-// Returns the monotonic time at which runs next need attention, or UINT64_MAX if never
-uint64_t runs_deadline_ms(const struct runs *runs);
 
 #endif

@@ -303,7 +303,7 @@ static void write_notes(struct runs *runs, struct log *log)
     for (enum log_marker marker = 0; !log->query && marker < LOG_MARKER_COUNT; marker++) {
         if (!log_has_match(log, marker) || log->is_noted[marker])
             continue;
-        log_tick(runs, log);
+        log_save(runs, log);
         write_note(runs, log, NOTES[marker]);
         log->is_noted[marker] = true;
         log->note_ticket = log->ticket;
@@ -370,7 +370,12 @@ bool log_is_waiting(const struct log *log)
     return log->first && !log->query && (fits(log) || log->written_bytes < head_bytes(log));
 }
 
-void log_tick(struct runs *runs, struct log *log)
+bool log_is_unsaved(const struct log *log)
+{
+    return log_is_waiting(log) || log->unsent_count;
+}
+
+void log_save(struct runs *runs, struct log *log)
 {
     if (log_is_waiting(log))
         log_flush(runs, log);

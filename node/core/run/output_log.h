@@ -87,8 +87,8 @@ void log_resume_row(struct log *log, const struct ledger_segment *segment);
 void log_resume_done(struct runs *runs, struct log *log, bool more);
 
 void log_add(struct runs *runs, struct log *log, const struct event_output *output);
-void log_tick(struct runs *runs, struct log *log);  // call periodically while output is buffered
-bool log_is_waiting(const struct log *log);         // true if log_tick() would write something
+void log_save(struct runs *runs, struct log *log);  // writes the buffered output that the size limit admits
+bool log_is_waiting(const struct log *log);         // true if log_save() would write something
 void log_flush(struct runs *runs, struct log *log); // writes all buffered output
 // Sends the replicas the segments that have become durable. Call when disk writes complete.
 void log_settled(struct runs *runs, struct log *log);
@@ -96,6 +96,8 @@ void log_settled(struct runs *runs, struct log *log);
 void log_finish(struct runs *runs, struct log *log);
 // Lets the runner discard stored output from the pipes, if at least `min_bytes` more can be released.
 void log_release(struct runs *runs, struct log *log, uint64_t min_bytes);
+// True if output waits to be written, or for the disk to confirm that
+bool log_is_unsaved(const struct log *log);
 // True if the pipes hold output that the runner may now discard
 bool log_can_release(const struct runs *runs, const struct log *log);
 

@@ -65,7 +65,7 @@ static const char *find_stop_reason(const struct schedule *schedule, const struc
     return services_is_superseded(job, &run->key, &run->id) ? REASON_CONST(SERVICE_SUPERSEDED) : NULL;
 }
 
-void exit_policy_tick(struct schedule *schedule, struct run *run)
+void exit_policy_enforce(struct schedule *schedule, struct run *run)
 {
     if (run->is_service && run->progress.state == ATTEMPT_RUNNING && !run->stop_reason &&
         schedule->self->is_ready) {

@@ -19,7 +19,7 @@ struct schedule;
 void exit_policy_prepare(struct schedule *schedule, struct run *run);
 // Terminates the run once its total time limit is reached, or if it is a service that is no longer wanted
 // here.
-void exit_policy_tick(struct schedule *schedule, struct run *run);
+void exit_policy_enforce(struct schedule *schedule, struct run *run);
 // Overrides the status and reason in run->ended if the run reached its total time limit, or if the job's
 // success or failure pattern decides the outcome. Call after the run has ended and all its output has been
 // read.

@@ -41,11 +41,13 @@ static void offer_attempt(struct schedule *schedule, struct job *job, const stru
     remote_dispatch_send_message(schedule, job, item, MESSAGE_DISPATCH_OFFER);
 }
 
-void remote_dispatch_offer(struct schedule *schedule)
+static void offer_queued(void *context, struct timeout *timer)
 {
+    struct schedule *schedule = context;
+    (void)timer;
     const struct queue *queue = &schedule->jobs->queue;
     const struct queue_entry *entry = NULL;
-    if (!queue->waiting_count || fleet_is_alone(schedule->fleet))
+    if (fleet_is_alone(schedule->fleet))
         return;
     for (int i = 0; i < REMOTE_DISPATCH_OFFER_COUNT && (entry = queue_find_after(queue, entry)); i++) {
         if (entry->state != QUEUE_WAITING ||
@@ -56,4 +58,11 @@ void remote_dispatch_offer(struct schedule *schedule)
             if (job->pending.items[k].entry == entry)
                 offer_attempt(schedule, job, &job->pending.items[k]);
     }
+}
+
+void remote_dispatch_offer(struct schedule *schedule)
+{
+    if (schedule->jobs->queue.waiting_count)
+        timer_start_lazy(&schedule->self->timers, &schedule->remote.offer_timer,
+                         timer_next_second_ms(schedule->self->now_ms), offer_queued, schedule);
 }

@@ -147,5 +147,6 @@ void dispatch_run(struct schedule *schedule)
         is_settled = make_moves(schedule);
     if (is_settled)
         predict(schedule);
+    remote_dispatch_offer(schedule);
     fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
 }

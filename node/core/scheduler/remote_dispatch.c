@@ -374,8 +374,10 @@ bool remote_dispatch_is_unreachable(const struct schedule *schedule, const struc
     return node_id_is_among(node, schedule->remote.unreachable, schedule->remote.unreachable_count);
 }
 
-void remote_dispatch_tick(struct schedule *schedule)
+// Forgets the unreachable nodes that have a link again or are offline, and searches for paths to the others.
+static void search_paths(void *context, struct timeout *timer)
 {
+    struct schedule *schedule = context;
     struct remote_dispatch *remote = &schedule->remote;
     const bool is_due = schedule->self->now_ms >= remote->search_ms;
     if (is_due)
@@ -387,6 +389,9 @@ void remote_dispatch_tick(struct schedule *schedule)
         else if (is_due)
             paths_search(schedule->net, node, false);
     }
+    if (remote->unreachable_count)
+        timer_start_lazy(&schedule->self->timers, timer, timer_next_second_ms(schedule->self->now_ms),
+                         search_paths, schedule);
 }
 
 bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job)
@@ -403,6 +408,8 @@ bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job)
             continue;
         if (!remote_dispatch_is_unreachable(schedule, node))
             *APPEND(remote->unreachable, remote->unreachable_count, remote->unreachable_capacity) = *node;
+        timer_start_lazy(&schedule->self->timers, &remote->search_timer,
+                         timer_next_second_ms(schedule->self->now_ms), search_paths, schedule);
         *ret_job = job;
     }
     return *ret_job != NULL;

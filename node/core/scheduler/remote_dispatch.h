@@ -20,6 +20,7 @@
 #define NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
 
 #include "node/core/job/executor_placement.h"
+#include "node/core/state/timer_queue.h"
 #include "proto/peer/message.h"
 
 struct job;
@@ -70,6 +71,7 @@ struct remote_dispatch {
     struct node_id *unreachable; // owned; live nodes that were given up as executors for lack of a path
     size_t unreachable_count, unreachable_capacity;
     uint64_t search_ms; // monotonic time of the next search for paths to those nodes
+    struct timeout search_timer, offer_timer;
 };
 
 void remote_dispatch_deinit(struct remote_dispatch *remote);
@@ -81,7 +83,7 @@ bool remote_dispatch_place(struct schedule *schedule, struct job *job, const str
 // the claim.
 void remote_dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                         const struct node_id *executor);
-// Offers queued attempts to idle nodes; called once per second
+// Has the queued attempts, if there are any, offered to idle nodes within a second.
 void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
 // for the current event have been written.
@@ -90,9 +92,6 @@ void remote_dispatch_send(struct schedule *schedule);
 // definitions, but runs may still use them (job/run_version.h).
 void remote_dispatch_send_definition(struct schedule *schedule, const struct hash *id,
                                      const struct node_id *to);
-// Forgets the unreachable nodes that have a link again or are offline, and searches for paths to the others.
-// Called once per second.
-void remote_dispatch_tick(struct schedule *schedule);
 // Gives up the executors to which no path has been found in time. Returns true and one job that waits for
 // such a node, if there is one. The caller must then repeat the takeover of that job and call again.
 bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job);

@@ -32,7 +32,8 @@
 #include "proto/record/ledger_records.h"
 
 enum {
-    RUNS_TICK_MS = 100, // minimum interval between scans of the runs, which may number hundreds
+    RUNS_CHECK_MS =
+        100, // runs are checked at multiples of this time, so that they share wake-ups and commits
     // How long to wait for more output after the command exits, in case a child process still has the pipe
     // open.
     RUNS_OUTPUT_WAIT_MS = 2000,
@@ -194,12 +195,32 @@ static void finish_run(struct schedule *schedule, struct run *run)
     jobs_free_if_deleted(schedule->jobs, job);
 }
 
+static timer_callback check_run;
+
+// Starts the run's timer for what the run waits for. Call after each change of its state or its log.
+static void plan_check(struct schedule *schedule, struct run *run)
+{
+    struct self *self = schedule->self;
+    const uint64_t next_ms = (self->now_ms / RUNS_CHECK_MS + 1) * RUNS_CHECK_MS;
+    const enum attempt_state state = run->progress.state;
+    if (state == ATTEMPT_REFUSED || state == ATTEMPT_ENDED || log_is_unsaved(&run->log) ||
+        (!run->output_ended && log_can_release(schedule->runs, &run->log)))
+        timer_start(&self->timers, &run->timer, next_ms, check_run, schedule);
+    if (run->is_service || run->limit_ms) // any event may make a service unwanted, or move the clock
+        timer_start_lazy(&self->timers, &run->timer, next_ms, check_run, schedule);
+    if (state == ATTEMPT_RUNNING && run->limit_ms && !run->is_overdue)
+        timer_start(&self->timers, &run->timer,
+                    self->now_ms + (uint64_t)MAX_OF(run->limit_ms - self->wall_ms, 0), check_run, schedule);
+}
+
 static void finish_if_over(struct schedule *schedule, struct run *run)
 {
     if (run->progress.state == ATTEMPT_ENDED && !run->log.query &&
         (run->output_ended || !run->started_ms ||
          schedule->self->now_ms - run->ended_now_ms >= RUNS_OUTPUT_WAIT_MS))
         finish_run(schedule, run);
+    else
+        plan_check(schedule, run);
 }
 
 static bool is_too_late(const struct schedule *schedule, const struct job *job, const struct run *run)
@@ -271,7 +292,7 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
 
 // Handles the runner's report that a run's start condition is false or still being evaluated. If it is false,
 // the attempt goes back to waiting or is skipped. A run whose job was deleted or changed owner is left to
-// run_events_tick().
+// check_start().
 static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     struct job *job = job_of(schedule, run);
@@ -287,8 +308,9 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (!attempt_is_starting(&run->progress))
         return;
     attempt_move(&run->progress, ATTEMPT_REFUSED);
+    plan_check(schedule, run);
     if (run->round && run->round->state == VOTE_ROUND_OPEN) {
-        schedule->runs->tick_ms = 0; // answers may have come since the ballot
+        runs_check_now(schedule->runs, run); // answers may have come since the ballot
         return;
     }
     struct job *job = jobs_find(schedule->jobs, run->job);
@@ -300,7 +322,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
     // while the frame was in transit. In those cases send START again if the run may still start.
     if (frame->rule == 0 || is_edited || is_expired) {
-        schedule->runs->needs_resume |= frame->rule == 0;
+        if (frame->rule == 0)
+            run_events_resume(schedule);
         if (!renew_start(schedule, run))
             withdraw(schedule, run);
         return;
@@ -334,6 +357,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     if (!attempt_is_starting(&run->progress))
         return;
     attempt_move(&run->progress, ATTEMPT_RUNNING);
+    plan_check(schedule, run);
     keep_cause_record(schedule, run);
     record_start(schedule, run, frame->started_ms);
     subscriptions_result(
@@ -401,6 +425,8 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
         handle_denied(schedule, run, frame);
     else if (frame->kind == FRAME_ENDED)
         handle_ended(schedule, run, frame);
+    else
+        plan_check(schedule, run);
 }
 
 // Acknowledges the output of an unknown run without storing it, so that the process does not block on its
@@ -423,10 +449,11 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
     }
     log_add(schedule->runs, &run->log, output);
     // Flush output that follows a pause immediately, for clients that follow the log.
-    if (schedule->self->now_ms - run->log.flushed_ms >= RUNS_TICK_MS)
-        log_tick(schedule->runs, &run->log);
+    if (schedule->self->now_ms - run->log.flushed_ms >= RUNS_CHECK_MS)
+        log_save(schedule->runs, &run->log);
     if (!output->end) {
         log_release(schedule->runs, &run->log, RUNS_RELEASE_BYTES);
+        plan_check(schedule, run);
         return;
     }
     run->output_ended = true;
@@ -537,8 +564,6 @@ static void check_start(struct schedule *schedule, struct run *run)
     int64_t correction_ms =
         job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
-    if (run->progress.state != ATTEMPT_REFUSED)
-        return;
     // An early run yields to a new owner at once, or it would hold up the attempts that are sent here.
     if (run->round && (!is_early || (vote_wait_can_yield(run) && is_disowned(job_of(schedule, run), run)))) {
         check_votes(schedule, run);
@@ -556,28 +581,34 @@ static void check_start(struct schedule *schedule, struct run *run)
     discard_run(schedule, run, job);
 }
 
-void run_events_tick(struct schedule *schedule)
+static void check_run(void *context, struct timeout *timer)
 {
-    if (schedule->runs->needs_resume) {
-        const struct frame frame = {.kind = FRAME_RESUME, .boottime_ns = schedule->self->boottime_ns};
-        outbox_frame(&schedule->self->outbox, &frame);
-        schedule->runs->needs_resume = false;
-        schedule->runs->tick_ms = 0;
-    }
-    if (schedule->self->now_ms < schedule->runs->tick_ms)
+    struct schedule *schedule = context;
+    struct run *run = CONTAINER_OF(timer, struct run, timer);
+    const struct run_id id = run->id;
+    if (run->progress.state == ATTEMPT_REFUSED)
+        check_start(schedule, run);
+    run = runs_find(schedule->runs, &id);
+    if (!run)
         return;
-    schedule->runs->tick_ms = schedule->self->now_ms + RUNS_TICK_MS;
-    for (size_t i = schedule->runs->count; i-- > 0;) {
-        struct run *run = schedule->runs->items[i];
-        if (attempt_is_starting(&run->progress)) {
-            check_start(schedule, run);
-            if (i >= schedule->runs->count || schedule->runs->items[i] != run)
-                continue;
-        }
-        exit_policy_tick(schedule, run);
-        log_tick(schedule->runs, &run->log);
-        if (!run->output_ended)
-            log_release(schedule->runs, &run->log, 1);
-        finish_if_over(schedule, run);
-    }
+    exit_policy_enforce(schedule, run);
+    log_save(schedule->runs, &run->log);
+    if (!run->output_ended)
+        log_release(schedule->runs, &run->log, 1);
+    finish_if_over(schedule, run);
+}
+
+static void send_resume(void *context, struct timeout *timer)
+{
+    struct schedule *schedule = context;
+    (void)timer;
+    const struct frame frame = {.kind = FRAME_RESUME, .boottime_ns = schedule->self->boottime_ns};
+    outbox_frame(&schedule->self->outbox, &frame);
+    for (size_t i = 0; i < schedule->runs->count; i++)
+        runs_check_now(schedule->runs, schedule->runs->items[i]);
+}
+
+void run_events_resume(struct schedule *schedule)
+{
+    timer_start(&schedule->self->timers, &schedule->runs->resume_timer, 0, send_resume, schedule);
 }

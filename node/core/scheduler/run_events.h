@@ -18,7 +18,9 @@ struct schedule;
 // Handles a STARTED, DENIED, RUNNING or ENDED frame. For runs unknown to this process, see orphan_runs.h.
 void run_events_frame(struct schedule *schedule, const struct frame *frame);
 void run_events_output(struct schedule *schedule, const struct event_output *output);
-void run_events_tick(struct schedule *schedule); // called after every event
+// Once this node is ready, sends RESUME, without which a new or woken runner starts nothing, and repeats the
+// refused starts.
+void run_events_resume(struct schedule *schedule);
 // These two functions handle the rows and the end of the disk query that finds the stored output of a run
 // inherited from the previous process.
 void run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);

@@ -102,7 +102,7 @@ bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, s
         const struct run *run = schedule->runs->items[i];
         if (!run->round || !vote_round_on_reply(run->round, schedule->voter, from, &message.reply))
             continue;
-        schedule->runs->tick_ms = 0; // run_events_tick() advances the round
+        runs_check_now(schedule->runs, schedule->runs->items[i]); // advances the round
         struct job *job = jobs_find(schedule->jobs, run->job);
         if (job && run->round->votes.count >= voter_list_majority(&run->round->list)) {
             free(job->vote_problem);
@@ -112,7 +112,7 @@ bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, s
     return true;
 }
 
-void vote_wait_tick(struct schedule *schedule)
+void vote_wait_take_own(struct schedule *schedule)
 {
     for (struct buffer body; voter_pop_own_reply(schedule->voter, &body); buffer_deinit(&body))
         (void)vote_wait_on_reply(schedule, &schedule->self->id, buffer_view(&body));

@@ -34,7 +34,7 @@ bool vote_wait_has_jobs(const struct jobs *jobs);
 void vote_wait_on_ballot(struct schedule *schedule, const struct frame *frame);
 // Handles a MESSAGE_VOTE. Returns false if it is malformed.
 bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, struct bytes body);
-void vote_wait_tick(struct schedule *schedule); // takes this node's own votes; call after every event
+void vote_wait_take_own(struct schedule *schedule); // takes this node's own votes; call after every event
 // Returns true if the run has asked for no binding vote, so that another node can still start it.
 bool vote_wait_can_yield(const struct run *run);
 // Handles a failed round: makes the attempt pending again, or records its outcome. This node must be allowed

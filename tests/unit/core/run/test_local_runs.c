@@ -137,18 +137,6 @@ static void cancel_stops_only_the_active_runs_of_the_job(void **state)
     assert_true(other->is_cancelled);
 }
 
-static void timer_is_set_only_while_a_run_needs_it(void **state)
-{
-    (void)state;
-    struct run *run = start(job_called("backup"), 1);
-    assert_true(runs_deadline_ms(&core->runs) == UINT64_MAX);
-    core->runs.tick_ms = core->self.now_ms + 500;
-    run->progress.state = ATTEMPT_STARTING; // the runner has not replied yet
-    assert_int_equal(runs_deadline_ms(&core->runs), core->runs.tick_ms);
-    core->runs.needs_resume = true;
-    assert_int_equal(runs_deadline_ms(&core->runs), core->self.now_ms);
-}
-
 static void far_future_due_time_is_attributed_to_a_wrong_clock(void **state)
 {
     (void)state;
@@ -168,7 +156,6 @@ int main(void)
         SUPPORT_CORE_TEST(write_covers_only_results_booked_since_the_last_one),
         SUPPORT_CORE_TEST(duplicate_launch_creates_one_run),
         SUPPORT_CORE_TEST(cancel_stops_only_the_active_runs_of_the_job),
-        SUPPORT_CORE_TEST(timer_is_set_only_while_a_run_needs_it),
         SUPPORT_CORE_TEST(far_future_due_time_is_attributed_to_a_wrong_clock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,7 +74,7 @@ static void stdout_and_stderr_form_one_chain(void **state)
     feed(&log, 1, "one ");
     feed(&log, 2, "two ");
     feed(&log, 2, "three ");
-    log_tick(&core->runs, &log);
+    log_save(&core->runs, &log);
     feed(&log, 1, "four");
     log_flush(&core->runs, &log);
     read_disk(&disk);
@@ -128,7 +128,7 @@ static void output_stays_in_the_pipes_until_it_is_durable(void **state)
     log_init(&log, &run, "main/backup", LIMIT);
     feed(&log, 1, "hello");
     assert_null(release(&log));
-    log_tick(&core->runs, &log);
+    log_save(&core->runs, &log);
     assert_false(log_can_release(&core->runs, &log));
     assert_null(release(&log));
     core->self.settled_ticket = log.ticket;
@@ -155,7 +155,7 @@ static void broken_disk_does_not_block_the_job(void **state)
     struct log log;
     log_init(&log, &run, "main/backup", LIMIT);
     feed(&log, 1, "hello");
-    log_tick(&core->runs, &log);
+    log_save(&core->runs, &log);
     core->self.storage = EVENT_STORAGE_FAILED;
     assert_int_equal(release(&log)->consumed[0], 5);
     log_deinit(&log);
@@ -194,7 +194,7 @@ static void log_resumes_from_disk_after_process_restart(void **state)
     assert_false(log_is_waiting(&log));
     log_resume_row(&log, &written);
     log_resume_done(&core->runs, &log, false);
-    log_tick(&core->runs, &log);
+    log_save(&core->runs, &log);
     read_disk(&disk);
     assert_text(&disk, " you");
     assert_int_equal(disk.dropped, 0);

@@ -110,9 +110,22 @@ static void waiting_runner_is_resumed_and_the_start_resent(void **state)
     report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
     assert_int_equal(core->ledger.writer.result_count, 0);
     support_core_advance(core, 10000);
-    run_events_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_non_null(support_core_next_frame(core, FRAME_RESUME));
     assert_memory_equal(&support_core_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
+}
+
+static void timer_is_set_only_while_a_run_needs_it(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    assert_false(timer_is_running(&run->timer));
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_OK}); // a child keeps the pipe open
+    assert_true(timer_is_running(&run->timer));
+    support_core_advance(core, 10000);
+    support_core_run_timers(core);
+    assert_int_equal(result()->status, LEDGER_OK);
 }
 
 static void denial_without_a_run_id_finds_its_run(void **state)
@@ -120,7 +133,7 @@ static void denial_without_a_run_id_finds_its_run(void **state)
     (void)state;
     struct run *run = start(support_definition("backup"));
     run_events_frame(&core->schedule, &(struct frame){.kind = FRAME_DENIED, .start = run->start});
-    run_events_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_non_null(support_core_next_frame(core, FRAME_START));
 }
 
@@ -131,7 +144,7 @@ static void refused_start_of_paused_job_is_not_resent(void **state)
     job->suspension = base_alloc(1, sizeof *job->suspension);
     *job->suspension = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
     support_core_advance(core, 30000);
-    run_events_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_null(support_core_next_frame(core, FRAME_START));
     assert_int_equal(result()->status, LEDGER_SKIPPED);
     assert_string_equal(result()->reason, "paused by ann");
@@ -145,7 +158,7 @@ static void silence_is_no_proof_that_a_run_did_not_start(void **state)
     struct run *run = start(support_definition("backup"));
     job->ownership.role = OWNER_STATE_NONE;
     support_core_advance(core, 30000);
-    run_events_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.result_count, 0);
     report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_OK, .started_ms = core->self.wall_ms});
     assert_int_equal(result()->status, LEDGER_OK);
@@ -329,7 +342,7 @@ static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
     job->spec.needs_clock = true;
     support_core_advance(core, 10000);
     core->self.clock.correction_ms = 3600000;
-    run_events_tick(&core->schedule);
+    support_core_run_timers(core);
     assert_null(support_core_next_frame(core, FRAME_START));
 }
 
@@ -341,6 +354,7 @@ int main(void)
         SUPPORT_CORE_TEST(a_denial_is_a_result_with_its_reason),
         SUPPORT_CORE_TEST(start_denied_after_its_window_is_missed),
         SUPPORT_CORE_TEST(waiting_runner_is_resumed_and_the_start_resent),
+        SUPPORT_CORE_TEST(timer_is_set_only_while_a_run_needs_it),
         SUPPORT_CORE_TEST(denial_without_a_run_id_finds_its_run),
         SUPPORT_CORE_TEST(refused_start_of_paused_job_is_not_resent),
         SUPPORT_CORE_TEST(silence_is_no_proof_that_a_run_did_not_start),
