@@ -22,7 +22,6 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_server.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
@@ -504,8 +503,7 @@ static void tick(struct core *core)
         core->has_jobs_due = schedule_run_due(&core->schedule);
     voter_tick(&core->voter);
     vote_wait_take_own(&core->schedule);
-    peer_reply_tick(&core->api);
-    api_tick(&core->api);
+    webhooks_tick(&core->sources);
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
     housekeeping_tick(core);
@@ -583,11 +581,7 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
     if (core->takeovers.resume_ms)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, peer_reply_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
-    for (size_t i = 0; i < core->answers.count; i++)
-        if (core->answers.items[i]->poll_ms)
-            *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;
 }

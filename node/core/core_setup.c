@@ -11,6 +11,7 @@
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/reconcile/reconciler.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
@@ -57,6 +58,9 @@ static void connect(struct core *core)
     core->schedule.voter = &core->voter;
     triggers_init(&core->schedule);
     reconciler_init(&core->api);
+    core->answers.on_continue = api_continue_request;
+    core->answers.check_peers = peer_reply_check;
+    core->answers.context = &core->api;
 }
 
 struct core *core_new(void)

@@ -21,7 +21,7 @@
 #include <string.h>
 
 enum {
-    FULL_DISK_WAIT_MS = 15000,
+    QUERY_WAIT_MS = 10, // a request that is due to continue looks this often whether its query has ended
     SUMMARY_COUNT_MAX = 1024, // per query; a summary that is overlooked is merely written again
 };
 
@@ -236,20 +236,18 @@ static void continue_counting(struct api *api, struct answer *answer)
     api_peer_done(api, query, NULL);
 }
 
-// Ends the requests whose writes wait for disk space. The writes stay queued in the store.
-static void end_unsaved_requests(struct api *api)
+// Ends a request whose writes wait for disk space. The writes stay queued in the store.
+static void end_if_disk_is_full(struct api *api, struct answer *answer)
 {
-    for (size_t i = api->answers->count; i-- > 0;) {
-        struct answer *answer = api->answers->items[i];
-        if (answer->stage == ANSWER_STORING && api->self->now_ms - answer->began_ms >= FULL_DISK_WAIT_MS)
-            answer_close(
-                api->answers, answer, 5,
-                "this node's disk is full, so the change is not saved yet and a restart can undo it; "
-                "free some space (`katydid status` says how much)");
-    }
+    if (api->self->storage == EVENT_STORAGE_FULL)
+        answer_close(api->answers, answer, 5,
+                     "this node's disk is full, so the change is not saved yet and a restart can undo it; "
+                     "free some space (`katydid status` says how much)");
+    else
+        answer_continue_at(api->answers, answer, timer_next_second_ms(api->self->now_ms));
 }
 
-void api_tick(struct api *api)
+void api_continue_request(void *context, struct timeout *timer)
 {
     static api_continue *const MORE[ANSWER_STAGE_COUNT] = {
         [ANSWER_WAITING] = api_wait_poll,
@@ -266,21 +264,14 @@ void api_tick(struct api *api)
         [ANSWER_SETTLING] = api_status_ask,
         [ANSWER_METRICS_SEND] = api_metrics_list,
         [ANSWER_COUNTING] = continue_counting,
+        [ANSWER_STORING] = end_if_disk_is_full,
     };
-    for (size_t i = api->answers->count; i-- > 0;) {
-        if (i >= api->answers->count) // the end of one request has ended another
-            continue;
-        struct answer *answer = api->answers->items[i];
-        if (!answer->poll_ms || api->self->now_ms < answer->poll_ms ||
-            (answer->query && answer->stage != ANSWER_METRICS_QUERY))
-            continue;
-        answer->poll_ms = 0;
-        if (MORE[answer->stage])
-            MORE[answer->stage](api, answer);
-    }
-    if (api->self->storage == EVENT_STORAGE_FULL)
-        end_unsaved_requests(api);
-    webhooks_tick(api->ingest->sources);
+    struct api *api = context;
+    struct answer *answer = CONTAINER_OF(timer, struct answer, timer);
+    if (answer->query && answer->stage != ANSWER_METRICS_QUERY)
+        answer_continue_at(api->answers, answer, api->self->now_ms + QUERY_WAIT_MS);
+    else if (MORE[answer->stage])
+        MORE[answer->stage](api, answer);
 }
 
 void api_settled(struct api *api)

@@ -9,6 +9,7 @@
 #include "node/calendar/text/trigger_text.h"
 #include "node/core/alerts/health_check.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/timer_queue.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/local/control_protocol.h"
 
@@ -60,10 +61,9 @@ void api_request(struct api *api, uint64_t client, const struct control_request 
 // Handles a report of the webhook listener. A delivery is answered like CONTROL_EMIT, once it is durable.
 void api_webhook(struct api *api, const struct webhook_report *report);
 void api_drained(struct api *api, uint64_t client); // called when the client has read all pending replies
-// Continues the requests whose poll timer has expired; called after every event
-void api_tick(struct api *api);
-void api_settled(struct api *api);     // called when more writes have become durable
-void api_disk_failed(struct api *api); // called when the disk has failed permanently
+timer_callback api_continue_request;                // see answer_continue_at(); the context is the api
+void api_settled(struct api *api);                  // called when more writes have become durable
+void api_disk_failed(struct api *api);              // called when the disk has failed permanently
 
 // These two functions each handle one result of `query`, from the local disk or from a peer. Results are
 // ignored if the query is no longer pending. `source` is the node that stored the row.

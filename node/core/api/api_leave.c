@@ -57,7 +57,7 @@ void api_drain(struct api *api, uint64_t client, const struct control_request *r
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_DRAINING;
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
 void api_drain_more(struct api *api, struct answer *answer)
@@ -69,7 +69,7 @@ void api_drain_more(struct api *api, struct answer *answer)
     }
     coalesce_write_all(api->runs);
     if (api->runs->count || api->runs->finished_count || may_move(api)) {
-        answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
+        answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
         return;
     }
     JOBS_FOR_EACH (i, api->jobs)
@@ -88,7 +88,7 @@ void api_leave(struct api *api, uint64_t client, const struct control_request *r
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_FINDING_PEER;
     answer->deadline_ms = api->self->now_ms + FIND_PEER_MS;
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
     gossip_share(api->fleet->gossip);
 }
 
@@ -108,7 +108,7 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
 {
     bool is_new = api->self->now_ms - api->self->booted_ms < STARTUP_MS || fleet_is_alone(api->fleet);
     bool is_early = is_new || !gossip_is_shared(api->fleet->gossip);
-    answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
+    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
     if (has_others(api) && is_early && api->self->now_ms < answer->deadline_ms)
         return;
     answer->stage = ANSWER_REPLICATING;
@@ -121,13 +121,13 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
 void api_leave_replicate(struct api *api, struct answer *answer)
 {
     bool is_done = anti_entropy_is_synced(api->ledger) && !replication_is_pending(api->ledger);
-    answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
+    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
     if (!fleet_is_alone(api->fleet) && !is_done && api->self->now_ms < answer->deadline_ms)
         return;
     coalesce_write_all(api->runs);
     fleet_leave(api->fleet);
     answer->stage = ANSWER_LEAVING;
-    answer->poll_ms = api->self->now_ms + ANSWER_LEAVE_MS;
+    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LEAVE_MS);
 }
 
 void api_leave_more(struct api *api, struct answer *answer)

@@ -277,7 +277,7 @@ void api_list_more(struct api *api, struct answer *answer)
         return;
     if (!is_complete) {
         answer->stage = ANSWER_LISTING;
-        answer->poll_ms = api->self->now_ms;
+        answer_continue_at(api->answers, answer, api->self->now_ms);
         return;
     }
     if (answer->limit || answer->kind == CONTROL_OWNER)

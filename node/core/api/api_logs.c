@@ -108,7 +108,7 @@ static void query_result(struct api *api, struct answer *answer)
 static void poll_later(const struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_POLLING;
-    answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
+    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LOGS_POLL_MS);
 }
 
 static void page_done(struct api *api, struct answer *answer)

@@ -61,7 +61,7 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     answer->stage = ANSWER_METRICS_QUERY;
     answer_begin_query(api->answers, answer);
     answer->waiting = 1; // count one extra pending reply, so that only api_metrics_more() can end the request
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
 // --- replies from nodes ---
@@ -184,7 +184,7 @@ void api_metrics_received(struct api *api, struct answer *answer, const struct m
     for (size_t i = 0; i < answer->metrics.source_count; i++)
         if (node_id_equal(&answer->metrics.sources[i].node, from))
             handle_page(api, answer, &answer->metrics.sources[i], page);
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
 // --- queries ---
@@ -223,13 +223,13 @@ void api_metrics_more(struct api *api, struct answer *answer)
         }
         next_ms = MIN_OF(next_ms, source->query_ms);
     }
-    answer->poll_ms = MAX_OF(MIN_OF(next_ms, now_ms + RETRY_MS), now_ms);
+    answer_continue_at(api->answers, answer, MAX_OF(MIN_OF(next_ms, now_ms + RETRY_MS), now_ms));
     if (next_ms != UINT64_MAX || answer->waiting > 1)
         return;
     answer->query = 0;
     answer->job[0] = 0;
     answer->stage = ANSWER_METRICS_SEND;
-    answer->poll_ms = now_ms;
+    answer_continue_at(api->answers, answer, now_ms);
 }
 
 // --- final listing ---
@@ -291,5 +291,5 @@ void api_metrics_list(struct api *api, struct answer *answer)
     if (!metrics->source_count && (!metrics->has_jobs || list_jobs(api, answer)))
         answer_finish_anyway(api->answers, answer);
     else
-        answer->poll_ms = api->self->now_ms;
+        answer_continue_at(api->answers, answer, api->self->now_ms);
 }

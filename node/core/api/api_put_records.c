@@ -144,7 +144,7 @@ static void push_request(struct api *api, const struct hash *id)
 void api_put(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->stage = ANSWER_STORING;
+    answer_await_disk(api->answers, answer);
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
     const bool is_urgent = only_revokes(request);
     for (size_t i = 0; i < request->record_count; i++)
@@ -221,7 +221,7 @@ static void reply_when_stored(struct api *api, uint64_t client, const struct ing
 {
     struct answer *answer = answer_new(api->answers, client,
                                        &(struct control_request){.kind = CONTROL_EMIT, .job = "", .run = ""});
-    answer->stage = ANSWER_STORING;
+    answer_await_disk(api->answers, answer);
     answer->puts = base_alloc(1, sizeof *answer->puts);
     answer->puts[answer->put_count++] =
         (struct control_put){.record = result->id.hash, .outcome = outcome, .text = base_copy_text("")};

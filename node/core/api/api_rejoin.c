@@ -32,7 +32,7 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_REJOINING;
     answer->deadline_ms = api->self->now_ms + ANSWER_REJOIN_MS;
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
 // Returns a live member reached at one of the requested addresses, or NULL if there is none yet.
@@ -75,5 +75,5 @@ void api_rejoin_more(struct api *api, struct answer *answer)
     }
     for (size_t i = 0; i < api->net->discovery.wanted_count; i++)
         discovery_beacon(api->net, &api->net->discovery.wanted[i]);
-    answer->poll_ms = api->self->now_ms + ANSWER_REJOIN_POLL_MS;
+    answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_REJOIN_POLL_MS);
 }

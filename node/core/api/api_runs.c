@@ -128,7 +128,7 @@ static void finish_last_run(struct api *api, struct answer *lookup)
         reason_append(&last->reason, row.reason);
         break;
     }
-    lookup->parent->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, lookup->parent, api->self->now_ms);
     answer_end(api->answers, lookup);
 }
 

@@ -66,7 +66,7 @@ void api_status_ask(struct api *api, struct answer *answer)
                  is_settling(api);
     answer->stage = waits ? ANSWER_SETTLING : ANSWER_GATHERING;
     if (waits)
-        answer->poll_ms = api->self->now_ms + SETTLING_POLL_MS;
+        answer_continue_at(api->answers, answer, api->self->now_ms + SETTLING_POLL_MS);
     else
         api_query_latest(api, answer);
 }
@@ -194,7 +194,7 @@ void api_members(struct api *api, uint64_t client, const struct control_request 
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->stage = ANSWER_STORING;
+    answer_await_disk(api->answers, answer);
     answer->ticket = clock_vouch(api->ingest, !request->undo);
 }
 

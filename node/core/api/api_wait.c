@@ -133,10 +133,11 @@ static void wait_longer(struct api *api, struct answer *answer, size_t task_coun
     answer->rest_ms = now_ms + task_count * ANSWER_WAIT_TASK_MS *
                                    MIN_OF(task_count, (size_t)ANSWER_WAIT_MANY_COUNT) /
                                    ANSWER_WAIT_MANY_COUNT;
-    answer->poll_ms =
+    uint64_t next_ms =
         answer->rest_ms + (answer->is_stale ? 0 : MAX_OF(poll_ms, (uint64_t)ANSWER_WAIT_POLL_MS));
     if (answer->limit)
-        answer->poll_ms = MIN_OF(answer->poll_ms, answer->began_ms + answer->limit);
+        next_ms = MIN_OF(next_ms, answer->began_ms + answer->limit);
+    answer_continue_at(api->answers, answer, next_ms);
     history_deinit(&answer->history);
 }
 

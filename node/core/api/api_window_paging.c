@@ -106,7 +106,7 @@ void api_window_more(struct api *api, struct answer *answer)
         else if (!api_search_row(api, answer, due))
             return;
     }
-    answer->poll_ms = api->self->now_ms + 1;
+    answer_continue_at(api->answers, answer, api->self->now_ms + 1);
 }
 
 // --- event log ---

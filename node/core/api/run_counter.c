@@ -35,7 +35,7 @@ struct answer *run_counter_start(struct api *api, const struct node_id *requeste
     buffer_add(&answer->counter->active, query->jobs.data, query->jobs.size); // in case the disk cannot say
     answer->since_ms = MAX_OF(query->since_ms, 1);
     answer->stage = ANSWER_COUNTING;
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
     return answer;
 }
 
@@ -362,5 +362,5 @@ void run_counter_on_rows(struct api *api, struct answer *answer)
     else if (answer->counter->has_screened)
         count_page(api, answer);
     answer->counter->has_screened = true;
-    answer->poll_ms = api->self->now_ms;
+    answer_continue_at(api->answers, answer, api->self->now_ms);
 }

@@ -61,7 +61,9 @@ static bool follow_link(struct api *api, struct answer_peer *peer)
     if (peer->is_queued || (!peer->is_lost && api->self->now_ms < peer->check_ms))
         return true;
     const uint64_t link = query_window_link(api->ingest, &peer->node);
-    peer->check_ms = api->self->now_ms + QUERY_WINDOW_CHECK_MS;
+    // Count from the query, so that a check falls on its timeout.
+    peer->check_ms = api->self->now_ms + QUERY_WINDOW_CHECK_MS -
+                     (api->self->now_ms - peer->sent_ms) % QUERY_WINDOW_CHECK_MS;
     peer->link = peer->link ? peer->link : link;
     if (!peer->is_lost && (!link || link == peer->link))
         return true;
@@ -72,8 +74,9 @@ static bool follow_link(struct api *api, struct answer_peer *peer)
     return true;
 }
 
-void peer_reply_tick(struct api *api)
+void peer_reply_check(void *context, struct timeout *timer)
 {
+    struct api *api = context;
     for (size_t i = api->answers->peer_count; i-- > 0;) {
         if (i >= api->answers->peer_count)
             continue;
@@ -83,20 +86,19 @@ void peer_reply_tick(struct api *api)
             finish_peer(api, i, true);
     }
     query_window_advance(api->ingest);
-}
-
-uint64_t peer_reply_deadline_ms(const struct api *api)
-{
-    uint64_t next_ms = UINT64_MAX;
-    for (size_t i = 0; i < api->answers->peer_count; i++)
-        next_ms = MIN_OF(next_ms, api->answers->peers[i].check_ms);
-    return next_ms;
+    timer_stop(&api->self->timers, timer);
+    for (size_t i = 0; i < api->answers->peer_count; i++) {
+        answer_check_peers_by(api->answers, api->answers->peers[i].check_ms);
+        if (api->answers->peers[i].is_queued) // any event may end a dial, which makes room in the window
+            timer_start_lazy(&api->self->timers, timer, api->self->now_ms + 1, peer_reply_check, api);
+    }
 }
 
 void peer_reply_disconnected(struct api *api, const struct node_id *node)
 {
     for (size_t i = 0; i < api->answers->peer_count; i++)
         api->answers->peers[i].is_lost |= node_id_equal(&api->answers->peers[i].node, node);
+    answer_check_peers_by(api->answers, api->self->now_ms);
 }
 
 // --- replies ---

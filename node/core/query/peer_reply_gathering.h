@@ -6,14 +6,14 @@
 #ifndef NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
 #define NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 
 struct api;
 struct node_id;
 
-// Repeats lost queries, and stops waiting for peers whose reply is overdue. Call after every event.
-void peer_reply_tick(struct api *api);
-uint64_t peer_reply_deadline_ms(const struct api *api); // when that is next needed, or UINT64_MAX
+// Sends queued and lost queries, and stops waiting for peers whose reply is overdue. The context is the api.
+timer_callback peer_reply_check;
 // Marks the queries to the node as lost, because its last link has closed.
 void peer_reply_disconnected(struct api *api, const struct node_id *node);
 // Handles MESSAGE_REPLY, the reply to a query. Returns false if it is malformed.

@@ -56,8 +56,8 @@ void answers_deinit(struct answers *answers)
     for (size_t i = 0; i < answers->count; i++)
         answer_free(answers->items[i]);
     free(answers->items);
-    while (answers->peer_count)
-        answer_remove_peer(answers, answers->peer_count - 1);
+    for (size_t i = 0; i < answers->peer_count; i++)
+        buffer_deinit(&answers->peers[i].request);
     free(answers->peers);
     free(answers->waiters);
     subscriptions_deinit(&answers->watch);
@@ -93,7 +93,26 @@ void answer_end(struct answers *answers, struct answer *answer)
     for (size_t i = answers->peer_count; answer->query && i-- > 0;)
         if (answers->peers[i].query == answer->query)
             answer_remove_peer(answers, i);
+    timer_stop(&answers->self->timers, &answer->timer);
     answer_free(answer);
+}
+
+void answer_continue_at(struct answers *answers, struct answer *answer, uint64_t at_ms)
+{
+    timer_stop(&answers->self->timers, &answer->timer);
+    timer_start(&answers->self->timers, &answer->timer, at_ms, answers->on_continue, answers->context);
+}
+
+void answer_await_disk(struct answers *answers, struct answer *answer)
+{
+    enum { FULL_DISK_WAIT_MS = 15000 };
+    answer->stage = ANSWER_STORING;
+    answer_continue_at(answers, answer, answers->self->now_ms + FULL_DISK_WAIT_MS);
+}
+
+void answer_check_peers_by(struct answers *answers, uint64_t at_ms)
+{
+    timer_start(&answers->self->timers, &answers->peers_timer, at_ms, answers->check_peers, answers->context);
 }
 
 void answer_reply(struct answers *answers, uint64_t client, struct control_reply *reply)
@@ -181,6 +200,7 @@ void answer_remove_peer(struct answers *answers, size_t at)
 {
     buffer_deinit(&answers->peers[at].request);
     SORTED_REMOVE(answers->peers, answers->peer_count, at);
+    answer_check_peers_by(answers, answers->self->now_ms); // the window has room for another
 }
 
 static void finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
@@ -228,7 +248,7 @@ void answer_cause_changed(struct answers *answers, const struct hash *cause)
             continue;
         answer->is_stale = true;
         if (answer->stage == ANSWER_WAITING && !answer->query)
-            answer->poll_ms = MAX_OF(answers->self->now_ms, answer->rest_ms);
+            answer_continue_at(answers, answer, MAX_OF(answers->self->now_ms, answer->rest_ms));
     }
 }
 

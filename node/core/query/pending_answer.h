@@ -8,6 +8,7 @@
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
 
 #include "node/core/query/subscriptions.h"
+#include "node/core/state/timer_queue.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/history_end.h"
 #include "node/ledger/history_seek.h"
@@ -199,7 +200,7 @@ struct answer {
     bool is_stale;
     uint64_t rest_ms;
     struct answer_counter *counter; // owned; set if the request counts runs
-    uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
+    struct timeout timer;           // see answer_continue_at()
     char (*unreachable)[NAME_SIZE]; // owned
     size_t unreachable_count;
     struct answer_live_run *live; // owned; runs in progress on other nodes
@@ -299,6 +300,9 @@ struct answers {
     struct answer_waiter *waiters; // owned, oldest first
     size_t waiter_count, waiter_capacity;
     struct subscriptions watch;
+    struct timeout peers_timer;
+    timer_callback *on_continue, *check_peers; // api_continue_request() and peer_reply_check()
+    void *context;
 };
 
 void answers_deinit(struct answers *answers);
@@ -306,6 +310,12 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
 // Returns the pending request with this query id, or NULL if it has ended
 struct answer *answer_find(const struct answers *answers, uint64_t query);
 void answer_end(struct answers *answers, struct answer *answer); // removes and frees the request
+// Has the request continued, as its stage says, at the monotonic time `at_ms`. Replaces an earlier plan.
+void answer_continue_at(struct answers *answers, struct answer *answer, uint64_t at_ms);
+// Makes a new request wait until the write `answer->ticket` is durable, or the disk is full or has failed.
+void answer_await_disk(struct answers *answers, struct answer *answer);
+// Has the queried peers checked (peer_reply_check()) by the monotonic time `at_ms`.
+void answer_check_peers_by(struct answers *answers, uint64_t at_ms);
 // Ends the pending requests of a client that has disconnected. A request to leave the fleet continues if the
 // departure was already announced to peers.
 void answer_drop_client(struct answers *answers, uint64_t client);

@@ -41,6 +41,7 @@ struct answer_peer *query_window_add(struct ingest *ingest, struct answer *answe
     const bool is_exempt = ++answer->waiting <= QUERY_WINDOW_EXEMPT_COUNT && !is_one_of_many;
     if (is_exempt || links_is_open(ingest->net, node))
         query_window_send(ingest, peer);
+    answer_check_peers_by(answers, peer->check_ms);
     return peer;
 }
 

@@ -8,6 +8,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/reconcile/reconciler.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
@@ -82,6 +83,9 @@ static void connect(struct support_core *core)
     triggers_init(&core->schedule);
     connect_upper(core);
     reconciler_init(&core->api);
+    core->answers.on_continue = api_continue_request;
+    core->answers.check_peers = peer_reply_check;
+    core->answers.context = &core->api;
 }
 
 static void add_to_directory(struct support_core *core, struct support_envelope record)

@@ -22,7 +22,7 @@ static struct job *add_job(const char *name)
 static void tick_after(int64_t after_ms)
 {
     support_core_advance(core, after_ms);
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 // --- drain ---
@@ -31,7 +31,7 @@ static void drain(struct control_request request)
 {
     request.kind = CONTROL_DRAIN;
     support_client_send(core, request);
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 static void drain_ends_when_no_jobs_or_runs_remain(void **state)
@@ -96,7 +96,7 @@ static void undo_fails_a_waiting_drain_request(void **state)
 static void leave(void)
 {
     support_client_send(core, (struct control_request){.kind = CONTROL_LEAVE});
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 static enum answer_stage stage(void)

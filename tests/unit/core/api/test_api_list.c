@@ -43,7 +43,7 @@ static const char *list(struct control_request request)
     request.local = true;
     support_client_send(core, request);
     for (step_count = 1; core->answers.count; step_count++)
-        api_tick(&core->api);
+        (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     got = support_client_read(core);
     names[0] = 0;
     tally = (struct control_tally){0};

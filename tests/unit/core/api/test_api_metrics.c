@@ -22,7 +22,7 @@ static void query_metrics(void)
     support_core_job(core, &definition)->health =
         (struct job_health){.metrics_queried = true, .metrics_read = true};
     support_client_send(core, (struct control_request){.kind = CONTROL_METRICS});
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 // Sends a page with one job. The page is the last one if it has a `meter`.
@@ -40,7 +40,7 @@ static void send_page(struct message_health job, const struct control_reply *met
     assert_true(peer_reply_received(&core->api, &other, buffer_view(&body)));
     buffer_deinit(&encoded);
     buffer_deinit(&body);
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 // Lets the local store query time out, then returns the complete reply.
@@ -48,7 +48,7 @@ static const struct support_replies *read_reply(void)
 {
     support_core_advance(core, NODE_METRICS_SPACE_LATE_MS);
     for (int i = 0; i < 3; i++)
-        api_tick(&core->api);
+        (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     const struct support_replies *got = support_client_read(core);
     assert_true(got->is_over && got->count == 3 && got->last.exit_status == 0);
     return got;

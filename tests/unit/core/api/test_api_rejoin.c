@@ -22,7 +22,7 @@ static void rejoin(const char *const *addresses, size_t count)
 static void tick_after(int64_t after_ms)
 {
     support_core_advance(core, after_ms);
-    api_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 static size_t count_datagrams(void)

@@ -233,8 +233,9 @@ static struct ledger_occurrence wait_for_manual_run(void)
 
 static void poll_again(void)
 {
-    support_core_advance(core, (int64_t)(core->answers.items[0]->poll_ms - core->self.now_ms));
-    api_tick(&core->api);
+    support_core_advance(core, (int64_t)(timer_expiry_ms(&core->self.timers, &core->answers.items[0]->timer) -
+                                         core->self.now_ms));
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }
 
 static void wait_returns_the_final_attempt(void **state)

@@ -128,10 +128,10 @@ static void node_that_times_out_is_reported(void **state)
     const uint64_t query = ask_for_runs();
     api_rows_done(&core->api, query, false);
     support_core_advance(core, QUERY_TIMEOUT_MS - 1);
-    peer_reply_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     assert_int_equal(core->answers.count, 1);
     support_core_advance(core, 1);
-    peer_reply_tick(&core->api);
+    (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     const struct summary got = read_replies();
     assert_int_equal(got.exit_status, 5);
     assert_string_equal(got.missing, "node-101");
@@ -145,7 +145,7 @@ static void query_is_repeated_a_few_times_if_its_link_breaks(void **state)
     for (size_t i = 0; i <= QUERY_RESEND_COUNT_MAX; i++) {
         assert_int_equal(core->answers.count, 1);
         peer_reply_disconnected(&core->api, &other);
-        peer_reply_tick(&core->api);
+        (void)timer_queue_run(&core->self.timers, core->self.now_ms);
     }
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_QUERY_RUNS), 1 + QUERY_RESEND_COUNT_MAX);
     assert_string_equal(read_replies().missing, "node-101");

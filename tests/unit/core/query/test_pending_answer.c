@@ -80,13 +80,14 @@ static void finished_manual_run_wakes_its_waiter(void **state)
     struct answer *answer = new_answer(ANNA, 0), *follower = new_answer(BERT, 0);
     answer->stage = ANSWER_WAITING;
     answer->cause = cause;
-    answer->poll_ms = follower->poll_ms = core->self.now_ms + 500;
+    answer_continue_at(&core->answers, answer, core->self.now_ms + 500);
+    answer_continue_at(&core->answers, follower, core->self.now_ms + 500);
     answer_cause_settled(&core->answers, &core->net, &other);
     answer_cause_settled(&core->answers, &core->net, &none);
-    assert_int_equal(answer->poll_ms, core->self.now_ms + 500);
+    assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms + 500);
     answer_cause_settled(&core->answers, &core->net, &cause);
-    assert_int_equal(answer->poll_ms, core->self.now_ms);
-    assert_int_equal(follower->poll_ms, core->self.now_ms + 500);
+    assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms);
+    assert_int_equal(timer_expiry_ms(&core->self.timers, &follower->timer), core->self.now_ms + 500);
 }
 
 // Returns a segment of a chain in which each hash is the segment's index plus one.
