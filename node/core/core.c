@@ -579,8 +579,6 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
-    if (core->takeovers.resume_ms)
-        *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;

@@ -85,6 +85,15 @@ static bool is_older(const struct core *core, const struct member_alive *other)
     return own_ms > other->active_ms;
 }
 
+static timer_callback check_other;
+
+// Has check_other() run in the next second. It goes on for as long as the other process is remembered.
+static void watch_other(struct core *core)
+{
+    timer_start(&core->self.timers, &core->clone_timer, timer_next_second_ms(core->self.now_ms), check_other,
+                core);
+}
+
 void clone_load(struct core *core, struct bytes value)
 {
     struct clone *clone = &core->fleet.clone;
@@ -94,6 +103,7 @@ void clone_load(struct core *core, struct bytes value)
         return;
     clone->is_passive = true;
     clone->seen_ms = clone->probe_ms = core->self.now_ms;
+    watch_other(core);
 }
 
 static void become_passive(struct core *core, const struct member_alive *other)
@@ -105,6 +115,7 @@ static void become_passive(struct core *core, const struct member_alive *other)
     clone->is_passive = true;
     clone->address = other->addresses[0];
     clone->seen_ms = core->self.now_ms;
+    watch_other(core);
     // Contact the original node immediately, to report this clone and its runs
     clone->probe_ms = core->self.now_ms;
     address_print(&clone->address, address);
@@ -142,6 +153,7 @@ static void record_clone(struct core *core, const struct member_alive *copy)
     struct clone *clone = &core->fleet.clone;
     bool is_new = !clone->seen_ms || !address_equal(&clone->address, &copy->addresses[0]);
     clone->seen_ms = core->self.now_ms;
+    watch_other(core);
     clone->address = copy->addresses[0];
     if (!is_new)
         return;
@@ -251,11 +263,14 @@ static void poll_original(struct core *core, uint64_t silent_ms)
         discovery_broadcast(&core->net);
 }
 
-void clone_tick(struct core *core)
+static void check_other(void *context, struct timeout *timer)
 {
+    struct core *core = context;
+    (void)timer;
     struct clone *clone = &core->fleet.clone;
     if (!clone->seen_ms)
         return;
+    watch_other(core);
     uint64_t silent_ms = core->self.now_ms - clone->seen_ms;
     if (!clone->is_passive && silent_ms > CLONE_EXPIRY_MS) {
         clone->seen_ms = 0;

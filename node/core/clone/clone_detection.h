@@ -34,7 +34,6 @@ struct core;
 // At startup, restores the fact that this process is an inactive copy of another node. `value` is the stored
 // CLONE_META entry.
 void clone_load(struct core *core, struct bytes value);
-void clone_tick(struct core *core); // called once per second
 
 // Called whenever this process signs an alive record, the node's announcement of itself. If the record
 // overrides one from a clone (another process with our key), it is also sent to a few peers over TCP. UDP is

@@ -5,20 +5,17 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/quiet_jobs.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/late_claims.h"
-#include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
-#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
@@ -74,8 +71,8 @@ static void write_cursors(struct core *core, struct job *job)
 // Returns true if the node has work in progress whose timeouts the rounds enforce.
 static bool is_node_busy(const struct core *core)
 {
-    return core->runs.count || core->answers.count || core->takeovers.waiting_count ||
-           core->self.clock.query_until_ms || core->fleet.clone.seen_ms || stall_detection_is_busy(core);
+    return core->runs.count || core->answers.count || core->self.clock.query_until_ms ||
+           stall_detection_is_busy(core);
 }
 
 // Returns true if a deferred round could delay a run of the job or the report of its health.
@@ -230,18 +227,12 @@ void housekeeping_plan_pruning(struct core *core)
 static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
-    // Recheck all postponed takeover requests from peers, as some may have expired
-    takeover_answer_waiting(&core->takeovers, true);
-    contact_history_tick(&core->fleet, catch_up_is_running(&core->ledger));
     stall_detection_tick(core);
-    zone_agreement_tick(&core->jobs);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     poison_guard_tick(&core->schedule);
-    clone_tick(core);
-    ledger_apply_tick(&core->ingest);
     reconciler_survey(&core->api);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);

@@ -15,7 +15,9 @@
 #include "node/core/event.h"
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
+#include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/ownership/owner_update.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/transport/datagram_peers.h"
@@ -61,6 +63,7 @@ static void update_digests(struct core *core)
     fleet->table_generation = core->self.table.generation;
     fleet->directory_generation = core->self.directory.generation;
     fleet->event_generation = core->self.events.generation;
+    ledger_apply_recheck(&core->ingest);
     const struct hash parts[] = {table_fingerprint(&core->self.table),
                                  directory_fingerprint(&core->self.directory),
                                  event_set_fingerprint(&core->self.events)};
@@ -108,6 +111,8 @@ static void announce_change(struct core *core)
 {
     core->fleet.has_changed = true;
     provisional_recheck(&core->ledger);
+    contact_history_recheck(&core->fleet);
+    zone_agreement_recheck(&core->jobs);
 }
 
 static void apply_directory(struct core *core)

@@ -116,6 +116,8 @@ static bool check_links(struct core *core)
         stall->has_no_links = !stall->has_no_links;
         fleet_dirty(&core->fleet);
     }
+    if (stall->has_no_links)
+        contact_history_on_no_links(&core->fleet);
     return stall->has_no_links && (peer_count > 1 || stall->state == MEMBER_STALL_NO_LINKS);
 }
 

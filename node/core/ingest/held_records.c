@@ -71,13 +71,14 @@ static bool read_row(const struct held_row *item, struct arena *arena, struct ev
     return row_decode(arena, ret);
 }
 
-void held_release(struct held_records *held, const struct jobs *jobs,
-                  void (*apply)(void *context, const struct event_row *row), void *context)
+uint64_t held_release(struct held_records *held, const struct jobs *jobs,
+                      void (*apply)(void *context, const struct event_row *row), void *context)
 {
     const struct self *self = jobs->self;
     const uint64_t generation = self->table.generation + self->directory.generation;
     const bool has_changed = generation != held->generation;
     held->generation = generation;
+    uint64_t next_ms = UINT64_MAX;
     for (size_t i = 0; i < held->count;) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct held_row *item = &held->items[i];
@@ -93,11 +94,15 @@ void held_release(struct held_records *held, const struct jobs *jobs,
             if (is_over)
                 apply(context, &row);
         }
-        if (is_over)
+        if (is_over) {
             remove_row(held, i);
-        else
-            i++;
+            continue;
+        }
+        next_ms =
+            MIN_OF(next_ms, item->verdict == SIGNER_NOT_YET ? item->retry_ms : item->since_ms + HELD_KEEP_MS);
+        i++;
     }
+    return next_ms;
 }
 
 bool held_is_reported(const struct held_row *item, const struct self *self)

@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_INGEST_HELD_RECORDS_H
 #define NODE_CORE_INGEST_HELD_RECORDS_H
 
+#include "node/core/state/timer_queue.h"
 #include "node/ledger/record_signer.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -37,17 +38,18 @@ struct held_row {
 struct held_records {
     struct held_row *items; // owned, oldest first
     size_t count, capacity, size;
-    uint64_t generation; // sum of the job table's and the directory's generations at the last check
+    struct timeout timer; // see ledger_apply_recheck()
+    uint64_t generation;  // sum of the job table's and the directory's generations at the last check
 };
 
 void held_deinit(struct held_records *held);
 // Keeps a copy of the row, unless it is held already.
 void held_add(struct held_records *held, const struct jobs *jobs, const struct event_row *row,
               enum signer_verdict verdict);
-// Removes the rows that count by now, and passes each to `apply`, which must not add rows. Call once per
-// second.
-void held_release(struct held_records *held, const struct jobs *jobs,
-                  void (*apply)(void *context, const struct event_row *row), void *context);
+// Removes the rows that count by now, and passes each to `apply`, which must not add rows. Returns the
+// monotonic time of the next check, unless the job table or the directory changes before, or UINT64_MAX.
+uint64_t held_release(struct held_records *held, const struct jobs *jobs,
+                      void (*apply)(void *context, const struct event_row *row), void *context);
 // Returns true if `status` should report the row.
 bool held_is_reported(const struct held_row *item, const struct self *self);
 

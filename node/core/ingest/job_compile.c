@@ -102,7 +102,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         job->spec.zone_tag ? zones_find_item(&ingest->self->zones, definition->zone) : NULL;
     if (item && !item->tag) {
         item->tag = job->spec.zone_tag;
-        ingest->self->zones.compare_ms = 0;
+        zone_agreement_recheck(ingest->jobs);
     }
     jobs_clear_problem(job);
     job->spec.is_invalid = false;
@@ -612,7 +612,7 @@ static void set_zone_version(struct ingest *ingest, struct bytes line)
     if (memcmp(version, ingest->self->zones.version, sizeof version) == 0)
         return;
     memcpy(ingest->self->zones.version, version, sizeof version);
-    ingest->self->zones.compare_ms = 0;
+    zone_agreement_recheck(ingest->jobs);
     fleet_renew_later(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }

@@ -493,6 +493,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     const enum signer_verdict verdict = judge_signer(ingest, row);
     if (!signer_counts(verdict)) {
         held_add(&ingest->held, ingest->jobs, row, verdict);
+        ledger_apply_recheck(ingest);
         if (is_member && verdict == SIGNER_NOT_YET)
             note_blocked(ingest, row);
         return;
@@ -531,7 +532,16 @@ static void apply_released(void *ingest, const struct event_row *row)
     ledger_apply_late(ingest, row, LATE_CLAIMS_CATCH_UP);
 }
 
-void ledger_apply_tick(struct ingest *ingest)
+static void release_held(void *context, struct timeout *timer)
 {
-    held_release(&ingest->held, ingest->jobs, apply_released, ingest);
+    struct ingest *ingest = context;
+    const uint64_t next_ms = held_release(&ingest->held, ingest->jobs, apply_released, ingest);
+    timer_start_lazy(&ingest->self->timers, timer,
+                     MAX_OF(next_ms, timer_next_second_ms(ingest->self->now_ms)), release_held, ingest);
+}
+
+void ledger_apply_recheck(struct ingest *ingest)
+{
+    timer_start_lazy(&ingest->self->timers, &ingest->held.timer, timer_next_second_ms(ingest->self->now_ms),
+                     release_held, ingest);
 }

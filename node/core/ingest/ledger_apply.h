@@ -43,8 +43,9 @@ enum {
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row);
 // Like ledger_apply_row(), for a row that came by anti-entropy or was read back from the disk.
 void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum late_claims_source source);
-// Applies the held rows that count by now (held_records.h). Call once per second.
-void ledger_apply_tick(struct ingest *ingest);
+// Has the held rows (held_records.h) applied once they count. Call after adding one, and when the job table
+// or the directory has changed.
+void ledger_apply_recheck(struct ingest *ingest);
 // Returns true if the row covers due times that cannot have come yet. The node that wrote it had a wrong
 // clock and will withdraw the record (clock/clock_trust.h), so this node neither applies nor stores it.
 bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row);

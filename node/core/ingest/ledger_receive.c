@@ -150,10 +150,12 @@ static void screen_item(void *context, const struct event_row *row)
         (verdict != SIGNER_REFUSED && (verdict != SIGNER_NOT_YET || !screening->is_from_worker)))
         return;
     screening->is_refused = true;
-    if (row->kind == EVENT_ROW_SEGMENT)
+    if (row->kind == EVENT_ROW_SEGMENT) {
         worker_refuse(ingest->fleet, &row->signer, WORKER_SIGNED_RECORD, ENVELOPE_SEGMENT);
-    else
-        held_add(&ingest->held, ingest->jobs, row, verdict);
+        return;
+    }
+    held_add(&ingest->held, ingest->jobs, row, verdict);
+    ledger_apply_recheck(ingest);
 }
 
 bool ledger_receive_screen(struct ingest *ingest, const struct node_id *from, struct bytes record)

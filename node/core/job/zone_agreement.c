@@ -236,6 +236,8 @@ void zone_agreement_apply(struct jobs *jobs, struct job *job)
     }
 }
 
+static timer_callback compare_again;
+
 // Announces this node's rules and compares them. `has_new_lag` says that a zone's lag_ms has just changed.
 static void update(struct jobs *jobs, bool has_new_lag)
 {
@@ -265,7 +267,10 @@ static void update(struct jobs *jobs, bool has_new_lag)
     if (!zones->differing_count)
         zones->differing_ms = self->now_ms;
     zones->differing_count = differing_count;
-    zones->compare_ms = zones->is_settled ? self->now_ms + (differs ? DIFFERING_COMPARE_MS : COMPARE_MS) : 0;
+    timer_start_lazy(&self->timers, &zones->timer,
+                     self->now_ms + (differs ? DIFFERING_COMPARE_MS : COMPARE_MS), compare_again, jobs);
+    if (!zones->is_settled)
+        zone_agreement_recheck(jobs);
 }
 
 void zone_agreement_loaded(struct jobs *jobs, struct zones_item *item, const struct zone *old)
@@ -275,14 +280,18 @@ void zone_agreement_loaded(struct jobs *jobs, struct zones_item *item, const str
     update(jobs, old != NULL);
 }
 
-void zone_agreement_tick(struct jobs *jobs)
+static void compare_again(void *jobs, struct timeout *timer)
 {
-    struct zones *zones = &jobs->self->zones;
-    const uint64_t members = gossip_members(jobs->fleet->gossip)->change_count;
-    if (!zones->count || (jobs->self->now_ms < zones->compare_ms && members == zones->compared_members))
-        return;
-    zones->compared_members = members;
+    (void)timer;
     update(jobs, false);
+}
+
+void zone_agreement_recheck(struct jobs *jobs)
+{
+    struct self *self = jobs->self;
+    if (self->zones.count)
+        timer_start_lazy(&self->timers, &self->zones.timer, timer_next_second_ms(self->now_ms), compare_again,
+                         jobs);
 }
 
 // --- queries ---

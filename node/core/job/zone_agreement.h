@@ -25,8 +25,8 @@ struct zones_item;
 
 enum { ZONE_AGREEMENT_RETRY_MS = 250 }; // how often to ask zone_agreement_is_awaited()
 
-// Compares the rules again if the members have changed or time has passed. Call once per second.
-void zone_agreement_tick(struct jobs *jobs);
+// Has the rules compared again within a second. Call when the members or the zones in use have changed.
+void zone_agreement_recheck(struct jobs *jobs);
 // Announces and compares the rules of a zone that was just loaded. `old` is the data that it replaces, or
 // NULL.
 void zone_agreement_loaded(struct jobs *jobs, struct zones_item *item, const struct zone *old);

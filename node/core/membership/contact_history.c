@@ -104,6 +104,7 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
         store(fleet, peer, 0);
     peer->is_alive = is_alive;
     peer->has_no_links = stall_of(fleet, id) == MEMBER_STALL_NO_LINKS;
+    peer->is_silent |= is_alive && peer->has_no_links;
 }
 
 void contact_history_on_message(struct fleet *fleet, const struct node_id *id)
@@ -112,7 +113,7 @@ void contact_history_on_message(struct fleet *fleet, const struct node_id *id)
     if (!peer)
         return;
     peer->message_ms = (int64_t)fleet->self->now_ms;
-    peer->is_silent = false;
+    peer->is_silent = peer->is_alive && peer->has_no_links;
     if (!peer->is_alive && fleet_is_offline(fleet, id) && !fleet_is_worker(fleet, id))
         fleet->contacts.reunion_ms = peer->message_ms;
 }
@@ -122,6 +123,19 @@ void contact_history_on_silence(struct fleet *fleet, const struct node_id *id)
     struct contact_peer *peer = find_peer(&fleet->contacts, id);
     if (peer)
         peer->is_silent = true;
+}
+
+void contact_history_on_no_links(struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->contacts.count; i++)
+        fleet->contacts.peers[i].is_silent |= fleet->contacts.peers[i].is_alive;
+}
+
+void contact_history_on_catch_up(struct fleet *fleet, uint64_t until_ms)
+{
+    for (size_t i = 0; i < fleet->contacts.count; i++)
+        if (fleet->contacts.peers[i].is_alive)
+            fleet->contacts.peers[i].backlog_ms = (int64_t)until_ms;
 }
 
 void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
@@ -192,32 +206,31 @@ static bool reaches_half(const struct fleet *fleet)
     return 2 * reached >= count;
 }
 
-void contact_history_tick(struct fleet *fleet, bool is_catching_up)
+static void store_absences(void *context, struct timeout *timer)
 {
+    struct fleet *fleet = context;
+    (void)timer;
     const struct self *self = fleet->self;
-    for (size_t i = 0; i < fleet->contacts.count; i++) {
-        struct contact_peer *peer = &fleet->contacts.peers[i];
-        if (!peer->is_alive)
-            continue;
-        peer->is_silent |= fleet->stall.has_no_links || peer->has_no_links;
-        if (is_catching_up)
-            peer->backlog_ms = (int64_t)self->now_ms;
-    }
-    if (self->now_ms < fleet->contacts.check_ms || self->storage != EVENT_STORAGE_OK ||
-        !clock_is_trusted(self))
-        return;
-    fleet->contacts.check_ms = self->now_ms + CHECK_INTERVAL_MS + 4 * fleet_scan_pause_ms(fleet);
+    const bool can_store = self->storage == EVENT_STORAGE_OK && clock_is_trusted(self);
     const bool is_majority = reaches_half(fleet);
     for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
         const struct contact_span span = contact_history_get(fleet, &node->id);
+        const struct contact_peer *peer = find_peer(&fleet->contacts, &node->id);
         const int64_t absent_ms = (int64_t)self->now_ms - span.until_ms;
-        if (span.is_alive || node_id_equal(&node->id, &self->id) ||
-            !(node->is_revoked || (is_majority && absent_ms >= CONTACT_STORE_MS)))
+        const bool is_stored = peer && peer->stored_wall_ms, is_wanted = !node->is_purged;
+        if (span.is_alive || node_id_equal(&node->id, &self->id) || is_stored == is_wanted)
             continue;
-        struct contact_peer *peer = get_peer(&fleet->contacts, &node->id);
-        if (node->is_purged && peer->stored_wall_ms)
-            store(fleet, peer, 0);
-        else if (!node->is_purged && !peer->stored_wall_ms)
-            store(fleet, peer, MAX_OF(self->wall_ms - absent_ms, 1));
+        if (can_store && (node->is_revoked || (is_majority && absent_ms >= CONTACT_STORE_MS)))
+            store(fleet, get_peer(&fleet->contacts, &node->id),
+                  is_wanted ? MAX_OF(self->wall_ms - absent_ms, 1) : 0);
+        else
+            contact_history_recheck(fleet);
     }
+}
+
+void contact_history_recheck(struct fleet *fleet)
+{
+    const uint64_t interval_ms = CHECK_INTERVAL_MS + 4 * fleet_scan_pause_ms(fleet);
+    timer_start_lazy(&fleet->self->timers, &fleet->contacts.timer, fleet->self->now_ms + interval_ms,
+                     store_absences, fleet);
 }

@@ -12,6 +12,7 @@
 #ifndef NODE_CORE_MEMBERSHIP_CONTACT_HISTORY_H
 #define NODE_CORE_MEMBERSHIP_CONTACT_HISTORY_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
@@ -39,7 +40,7 @@ struct contact_peer {
     int64_t lost_ms;        // end of that contact, unless the peer is alive
     int64_t stored_wall_ms; // Unix time of the last contact as it is stored on disk, or 0
     int64_t message_ms;     // when the peer last sent a message over a link
-    int64_t backlog_ms;     // last time that this node was catching up on history while the peer was alive
+    int64_t backlog_ms;     // end of this node's last catch-up on history while the peer was alive
     bool is_silent;         // the peer has failed to answer over a link since `message_ms`
     bool has_no_links;      // as the peer announces
 };
@@ -52,7 +53,7 @@ struct contact_history {
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
     int64_t reunion_ms;                            // latest sign that an offline peer is about to return
     uint64_t return_count;                         // number of times that a peer has come into contact
-    uint64_t check_ms;                             // next search for absences to store
+    struct timeout timer;                          // next search for absences to store
 };
 
 struct contact_span {
@@ -75,8 +76,11 @@ void contact_history_on_silence(struct fleet *fleet, const struct node_id *id);
 void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms);
 // Notes that node `id` has renewed its alive record without a restart, or that this node is about to.
 void contact_history_on_refutation(struct fleet *fleet, const struct node_id *id);
-// Call once per second. `is_catching_up` is true while peers are sending records that this node had missed.
-void contact_history_tick(struct fleet *fleet, bool is_catching_up);
+void contact_history_on_no_links(struct fleet *fleet); // notes that all live peers are silent
+// Notes that peers are sending records that this node had missed, which counts up to the time `until_ms`.
+void contact_history_on_catch_up(struct fleet *fleet, uint64_t until_ms);
+// Has the absences stored once they are long enough. Call when the directory or a member has changed.
+void contact_history_recheck(struct fleet *fleet);
 void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);
 // Returns the latest period of contact with a peer.
 struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id);

@@ -442,12 +442,21 @@ static bool send_for_job(struct takeovers *takeovers, size_t at, const struct jo
     return !find_unsent(takeovers, job, NULL);
 }
 
+// Looks at all deferred requests, as some may have expired.
+static void recheck_deferred(void *takeovers, struct timeout *timer)
+{
+    (void)timer;
+    takeover_answer_waiting(takeovers, true);
+}
+
 static void check_deferred(struct takeovers *takeovers)
 {
     bool all = takeovers->waiting_count <= TAKEOVER_WAITING_FEW &&
                takeovers->checked_changes != gossip_members(takeovers->fleet->gossip)->change_count;
     if (takeovers->has_arrivals || all)
         takeover_answer_waiting(takeovers, all);
+    timer_start(&takeovers->self->timers, &takeovers->waiting_timer,
+                timer_next_second_ms(takeovers->self->now_ms), recheck_deferred, takeovers);
 }
 
 // Returns true if this node should delay sending its takeover requests. It waits so that more jobs fit into
@@ -477,6 +486,9 @@ void takeover_flush(struct takeovers *takeovers)
     }
     takeovers->unsent_count = kept;
     takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_BATCH_MS : 0;
+    timer_stop(&takeovers->self->timers, &takeovers->resume_timer);
+    if (kept)
+        timer_start(&takeovers->self->timers, &takeovers->resume_timer, takeovers->resume_ms, NULL, NULL);
     takeovers->is_urgent = false;
 }
 

@@ -54,6 +54,7 @@
 #define NODE_CORE_OWNERSHIP_TAKEOVER_H
 
 #include "crdt/avl_tree.h"
+#include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
@@ -183,6 +184,8 @@ struct takeovers {
     uint64_t flush_ms;
     // Monotonic time until which no more takeover requests are sent because too many are unanswered, or 0
     uint64_t resume_ms;
+    struct timeout resume_timer;
+    struct timeout waiting_timer; // runs while requests of peers are deferred
 };
 
 void takeovers_deinit(struct takeovers *takeovers);

@@ -88,8 +88,10 @@ void catch_up_received(struct ledger *ledger, const struct node_id *from, size_t
 {
     struct catch_up *state = &ledger->catch_up;
     // Other jobs wait for a catch-up to end, so a worker's does not count.
-    if (count && worker_rule_from(ledger->fleet, from, WORKER_MESSAGE, MESSAGE_CATCH_UP) == WORKER_ALLOWED)
+    if (count && worker_rule_from(ledger->fleet, from, WORKER_MESSAGE, MESSAGE_CATCH_UP) == WORKER_ALLOWED) {
         state->quiet_ms = ledger->self->now_ms + CATCH_UP_QUIET_MS;
+        contact_history_on_catch_up(ledger->fleet, state->quiet_ms);
+    }
     if (!count && node_id_equal(from, &state->sender))
         end_turn(ledger, &state->timer);
 }

@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/member_records.h"
 
@@ -36,10 +37,9 @@ struct zones {
     size_t count, capacity;
     char version[MEMBER_ZONE_DATA_SIZE]; // version of this machine's tzdata, or "" if unknown
     struct member_zones announced;       // zone availability as announced to peers
-    uint64_t change_count;     // number of times that the rules that count have changed for any zone
-    uint64_t compare_ms;       // monotonic time of the next comparison, unless the members change first
-    uint64_t compared_members; // the members' change count at the last comparison
-    bool is_settled;           // at the last comparison, every known peer had replied or timed out
+    uint64_t change_count;  // number of times that the rules that count have changed for any zone
+    struct timeout timer;   // the next comparison
+    bool is_settled;        // at the last comparison, every known peer had replied or timed out
     bool has_new_join;      // a join was compiled, which may change the rules that its upstream jobs follow
     size_t differing_count; // zones in use on which the nodes disagree, or which some lack
     uint64_t differing_ms;  // monotonic time since which differing_count has been nonzero
