@@ -94,7 +94,6 @@ void core_free(struct core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    poison_guard_deinit(&core->schedule.poison);
     remote_dispatch_deinit(&core->schedule.remote);
     task_backlog_deinit(&core->schedule.tasks);
     free(core->schedule.breaker_reads);

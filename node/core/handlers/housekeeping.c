@@ -33,9 +33,8 @@ enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
-    REST_MS = 300 * 1000,  // time between two visits of a resting job; its old runs are evicted then
-    QUIET_STEP_MS = 20,    // each further quiet job rests this much longer: 100,000 make 100 visits a second
-    RECENT_MS = 60 * 1000, // time in which a result that finds no path to its downstream job is noticed
+    REST_MS = 300 * 1000, // time between two visits of a resting job; its old runs are evicted then
+    QUIET_STEP_MS = 20,   // each further quiet job rests this much longer: 100,000 make 100 visits a second
     STEP_JOB_COUNT = BOUND(1024, 2), // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000,    // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
@@ -98,55 +97,61 @@ static bool has_active_trigger(const struct job *job)
     for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
          state++)
         if (state->join || state->warning || state->fill_in.next_ms ||
-            state->drops.range.count > state->drops.range.written_count ||
-            (state->blackout && state->blackout->range.count))
+            state->drops.range.count > state->drops.range.written_count)
             return true;
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }
 
-static bool is_changing_hands(const struct job *job)
-{
-    return job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms ||
-           job->ranking.recheck_ms;
-}
-
 static bool has_open_runs(const struct job *job)
 {
-    return job->pending.count || job->run_count || job->has_open_fanout || job->open ||
-           job->late.has_deferred || job->late.needs_outcomes;
+    return job->pending.count || job->run_count || job->has_open_fanout || job->open;
 }
 
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
 static uint64_t rest_ms(const struct core *core, const struct job *job)
 {
-    if (has_active_trigger(job) || is_changing_hands(job) || has_open_runs(job) || job->suspension ||
-        job->path_warning || (job->spec.fanout_kind && core->schedule.remote.unreachable_count) ||
-        evidence_may_improve(job) || job->outcomes.progress_ms > core->self.wall_ms - RECENT_MS)
+    if (has_active_trigger(job) || has_open_runs(job) || evidence_may_improve(job))
         return 0;
     // Jobs that were woken together spread out again
     return MIN_OF(health_report_rest_ms(&core->schedule, job),
                   REST_MS - job->index % 128 * (uint64_t)INTERVAL_MS);
 }
 
-static void plan_next_visit(struct core *core, struct job *job)
+// `next_ms` is the earliest monotonic time that a module has asked for.
+static void plan_next_visit(struct core *core, struct job *job, uint64_t next_ms)
 {
-    uint64_t wait_ms = rest_ms(core, job);
+    const uint64_t limit_ms = next_ms > core->self.now_ms ? next_ms - core->self.now_ms - 1 : 0;
+    uint64_t wait_ms = limit_ms ? rest_ms(core, job) : 0;
     const bool is_settled =
         wait_ms && job->awake_count <= 1 && health_report_is_settled(&core->schedule, job);
     const int64_t until_ms = is_settled ? quiet_until_ms(&core->jobs, job) : 0;
     if (until_ms)
         wait_ms =
             MIN_OF((uint64_t)(until_ms - core->self.wall_ms), REST_MS + job->index * (uint64_t)QUIET_STEP_MS);
-    jobs_rest(&core->jobs, job, wait_ms, until_ms);
+    jobs_rest(&core->jobs, job, MIN_OF(wait_ms, limit_ms), until_ms);
+}
+
+// Returns true if the job's pause has ended, or its signer's key has expired or become valid. No record says
+// so.
+static bool has_expired_terms(const struct core *core, const struct job *job)
+{
+    return job->spec.is_signer_expired != jobs_is_grant_invalid(&core->ingest, &job->spec.signer) ||
+           (job->spec.is_paused && !table_job_is_paused(job->row, core->self.wall_ms));
+}
+
+static void lower(uint64_t *next_ms, uint64_t at_ms)
+{
+    *next_ms = MIN_OF(*next_ms, at_ms);
 }
 
 static void maintain_job(struct core *core, struct job *job)
 {
     JOBS_WORK_ON(&core->jobs, job);
-    late_claims_tick(&core->ingest, job);
-    takeover_tick_job(&core->takeovers, job);
+    poison_guard_review(&core->schedule, job);
+    uint64_t next_ms = late_claims_maintain(&core->ingest, job);
+    lower(&next_ms, takeover_maintain(&core->takeovers, job));
     health_report_tick_job(&core->schedule, job);
-    path_warning_tick_job(&core->schedule, job);
+    lower(&next_ms, path_warning_maintain(&core->schedule, job));
     reconciler_review(&core->api, job);
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
@@ -154,17 +159,15 @@ static void maintain_job(struct core *core, struct job *job)
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     jobs_count_attempts(&core->jobs, job);
     write_cursors(core, job);
-    suspension_tick(&core->schedule, job);
+    lower(&next_ms, suspension_maintain(&core->schedule, job));
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);
-    blackout_skip_tick(&core->schedule, job);
+    lower(&next_ms, blackout_skip_maintain(&core->schedule, job));
     core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
-    jobs_tick(&core->ingest, job);
-    struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
-    if (row && !table_job_is_paused(row, core->self.wall_ms))
-        jobs_update(&core->ingest, row);
-    plan_next_visit(core, job);
+    if (job->row && has_expired_terms(core, job))
+        jobs_update(&core->ingest, job->row);
+    plan_next_visit(core, job, next_ms);
 }
 
 // Visits the jobs that were due when the round began. Thousands take several steps, or they would delay all
@@ -232,7 +235,6 @@ static void start_round(struct core *core)
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
-    poison_guard_tick(&core->schedule);
     reconciler_survey(&core->api);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);

@@ -1,13 +1,14 @@
-// housekeeping.h - periodic maintenance of all modules and all jobs.
+// housekeeping.h - the rounds, which sample the node's state and maintain the jobs.
 //
-// A round calls every module's tick function, once per second. On an idle node with the metered profile, the
-// round is deferrable: it still runs with the first event after that second, but does not wake the process
-// for another FRAME_IDLE_BEAT_MS. No round leaves a function out, so a module that knows nothing of this is
-// at most 10 s late. Tick functions must therefore compare times instead of counting calls. State that needs
-// punctual rounds belongs in is_node_busy() or is_job_busy().
-// Of the jobs, a round visits only those that are due in `jobs.upkeep`. A job with nothing in progress rests
-// for minutes, so whoever gives it something to do must call jobs_wake(). Source: deferrable timers in Linux
-// (TIMER_DEFERRABLE).
+// A module that waits for a known time uses state/timer_queue.h instead.
+//
+// A round runs once per second. On an idle node with the metered profile it is deferred like a lazy timer: it
+// still runs with the first event after that second, but does not wake the process for another
+// FRAME_IDLE_BEAT_MS. State that needs punctual rounds belongs in is_node_busy() or is_job_busy().
+//
+// Of the jobs, a round visits only those that are due in `jobs.upkeep`, which needs less memory than a timer
+// for each. The *_maintain() functions say when they need the next visit. Otherwise a job rests for minutes,
+// so whoever gives it something to do must call jobs_wake().
 #ifndef NODE_CORE_HANDLERS_HOUSEKEEPING_H
 #define NODE_CORE_HANDLERS_HOUSEKEEPING_H
 

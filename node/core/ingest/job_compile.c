@@ -512,12 +512,6 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         owner_enqueue(ingest->jobs, job);
 }
 
-void jobs_tick(struct ingest *ingest, struct job *job)
-{
-    if (job->row && job->spec.is_signer_expired != jobs_is_grant_invalid(ingest, &job->spec.signer))
-        jobs_update(ingest, job->row);
-}
-
 static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 {
     int64_t since_ms = stamp_wall_ms(since);

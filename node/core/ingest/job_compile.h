@@ -20,9 +20,6 @@ void jobs_update(struct ingest *ingest, struct table_job *row);
 void jobs_compile_deferred(struct ingest *ingest);
 // Returns true if the operator's key has expired or is not valid yet.
 bool jobs_is_grant_invalid(const struct ingest *ingest, const struct node_id *signer);
-// Rechecks whether the operator who signed the job is still authorized. Called periodically, because the
-// operator's grant can expire without any new record arriving.
-void jobs_tick(struct ingest *ingest, struct job *job);
 // Reschedules all jobs after the local clock has jumped. If a schedule's start time now lies far in the
 // future, the schedule starts now instead. That change is reverted if the local clock turns out to have been
 // wrong.

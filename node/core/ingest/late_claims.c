@@ -137,11 +137,9 @@ static void defer_stale(struct ingest *ingest, struct job *job)
     }
 }
 
-void late_claims_tick(struct ingest *ingest, struct job *job)
+static void review_deferred(struct ingest *ingest, struct job *job)
 {
-    if (job->row && job->late.needs_outcomes)
-        read_outcomes(ingest, job);
-    if (!job->row || ingest->self->now_ms < job->late.rank_ms || catch_up_is_running(ingest->ledger) ||
+    if (ingest->self->now_ms < job->late.rank_ms || catch_up_is_running(ingest->ledger) ||
         (!job->late.has_deferred && !has_stale(ingest, job)))
         return;
     bool is_foreign = !job->spec.is_per_node && job->ownership.role == OWNER_STATE_NONE &&
@@ -157,4 +155,14 @@ void late_claims_tick(struct ingest *ingest, struct job *job)
         defer_stale(ingest, job);
     else if (job->late.has_deferred)
         read_deferred(ingest, job);
+}
+
+uint64_t late_claims_maintain(struct ingest *ingest, struct job *job)
+{
+    if (!job->row)
+        return UINT64_MAX;
+    if (job->late.needs_outcomes)
+        read_outcomes(ingest, job);
+    review_deferred(ingest, job);
+    return job->late.has_deferred ? job->late.rank_ms : UINT64_MAX;
 }

@@ -43,7 +43,8 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
 // Notes that a stored claim for the due times from `due_ms` on is not in the attempt table, so that it is
 // read again.
 void late_claims_note_deferred(struct job *job, int64_t due_ms);
-// Starts the disk queries that late claims have made necessary. Call once per second for each job.
-void late_claims_tick(struct ingest *ingest, struct job *job);
+// Starts the disk queries that late claims have made necessary. Returns the monotonic time of the next call,
+// which may have passed, or UINT64_MAX for none.
+uint64_t late_claims_maintain(struct ingest *ingest, struct job *job);
 
 #endif

@@ -494,7 +494,7 @@ void takeover_flush(struct takeovers *takeovers)
 
 static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
-    if (!takeover_wait_tick(takeovers, job, peer))
+    if (!takeover_wait_on_silence(takeovers, job, peer))
         return;
     peer->sent = false;
     mark_unsent(takeovers, job);
@@ -534,7 +534,7 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
         owner_enqueue(takeovers->jobs, job);
 }
 
-void takeover_tick_job(struct takeovers *takeovers, struct job *job)
+uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job)
 {
     for (size_t k = 0; job->ownership.role != OWNER_STATE_NONE && k < job->takeover.peer_count; k++)
         if (owes_reply(takeovers, &job->takeover.peers[k]))
@@ -548,6 +548,9 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job)
         owner_cancel_recheck(job);
         recheck_job(takeovers, job);
     }
+    if (job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms)
+        return 0;
+    return job->ranking.recheck_ms ? job->ranking.recheck_ms : UINT64_MAX;
 }
 
 // --- handling replies ---
@@ -567,7 +570,7 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
         return;
     }
     takeover_drop(takeovers, job);
-    // Try again on the job's next tick, within a second. Ticks differ between nodes, which separates rival
+    // Try again in the next round, within a second. Rounds differ between nodes, which separates rival
     // candidates. After a partition several refusals in a row are common, and the job has no owner meanwhile.
     job->takeover.retry_ms = takeovers->self->now_ms + 1;
 }

@@ -216,9 +216,9 @@ void takeover_reacquire(struct takeovers *takeovers, struct job *job);
 // Sends the request of this node's current or completed takeover to one more node. An owner remains the owner
 // unless that node refuses.
 void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id);
-// Resends unanswered requests, retries after a refusal and rechecks ownership. Called once per second for
-// each job.
-void takeover_tick_job(struct takeovers *takeovers, struct job *job);
+// Resends unanswered requests, retries after a refusal and rechecks ownership. Call at most once per second.
+// Returns the monotonic time of the next call, which may have passed, or UINT64_MAX for none.
+uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job);
 // Returns true if node `id` is queried in this node's current takeover of the job.
 bool takeover_is_queried(const struct job *job, const struct node_id *id);
 // Handles MESSAGE_TAKEOVER_REPLY. Returns false if it is malformed.
@@ -228,7 +228,7 @@ bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, 
 
 // Counts one second without a reply from a queried peer, which may make it overdue. Returns true if the
 // request should be sent again.
-bool takeover_wait_tick(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer);
+bool takeover_wait_on_silence(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer);
 void takeover_wait_on_reply(struct takeovers *takeovers, const struct node_id *from); // for any job
 // Returns true if another node has started a due time for which an attempt is waiting here. A reply that
 // arrives after the takeover has completed can reveal this.

@@ -31,7 +31,7 @@ static bool is_overdue(const struct takeovers *takeovers, const struct job_takeo
     return now_ms - since_ms >= wait_ms || peer->tries >= TAKEOVER_SILENT_TRIES;
 }
 
-bool takeover_wait_tick(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
+bool takeover_wait_on_silence(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
     struct peer_state *state = peers_find(&takeovers->net->peers, &peer->id);
     uint64_t silent_ms;

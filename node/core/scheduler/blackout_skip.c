@@ -49,8 +49,6 @@ bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t tr
 static void update_range(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
     struct blackout *blackout = state->blackout;
-    if (!blackout->range.count)
-        return;
     if (job->ownership.role != OWNER_STATE_OWNER ||
         due_limit(blackout->limits, schedule->self->wall_ms) != blackout->reason) {
         end_range(schedule, job, state);
@@ -61,9 +59,14 @@ static void update_range(struct schedule *schedule, struct job *job, struct trig
     }
 }
 
-void blackout_skip_tick(struct schedule *schedule, struct job *job)
+uint64_t blackout_skip_maintain(struct schedule *schedule, struct job *job)
 {
-    for (size_t i = 0; job->row && i < job->trigger_count; i++)
-        if (job->triggers[i].blackout)
-            update_range(schedule, job, &job->triggers[i]);
+    uint64_t next_ms = UINT64_MAX;
+    for (size_t i = 0; job->row && i < job->trigger_count; i++) {
+        if (!job->triggers[i].blackout || !job->triggers[i].blackout->range.count)
+            continue;
+        update_range(schedule, job, &job->triggers[i]);
+        next_ms = 0;
+    }
+    return next_ms;
 }

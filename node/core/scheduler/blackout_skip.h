@@ -23,6 +23,8 @@ struct schedule;
 // outside the job's start and end dates. Each such event is counted once for the skip record. Times must be
 // passed in increasing order.
 bool blackout_skip_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
-void blackout_skip_tick(struct schedule *schedule, struct job *job); // called once per second
+// Extends the skip records of blackouts, and ends them when the blackout or the ownership does. Returns the
+// monotonic time of the next call, which may have passed, or UINT64_MAX for none.
+uint64_t blackout_skip_maintain(struct schedule *schedule, struct job *job);
 
 #endif

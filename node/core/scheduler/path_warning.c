@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+enum { RECENT_MS = 60 * 1000 }; // time in which a result that finds no path to its downstream job is noticed
+
 static struct reason explain_path(const struct schedule *schedule, const struct node_id *node)
 {
     return reason_make(REASON_NODE_UNREACHABLE, fleet_node_name(schedule->fleet, node),
@@ -92,7 +94,7 @@ static bool find_left_out(const struct schedule *schedule, const struct job *job
     return false;
 }
 
-void path_warning_tick_job(struct schedule *schedule, struct job *job)
+uint64_t path_warning_maintain(struct schedule *schedule, struct job *job)
 {
     struct reason warning;
     const bool is_owner = job->ownership.role == OWNER_STATE_OWNER;
@@ -105,4 +107,7 @@ void path_warning_tick_job(struct schedule *schedule, struct job *job)
         event_log_write(schedule->self, job, NULL, warning.packed);
     free(job->path_warning);
     job->path_warning = is_held_up ? base_copy_text(warning.packed) : NULL;
+    const bool is_at_risk = (job->spec.fanout_kind && schedule->remote.unreachable_count) ||
+                            job->outcomes.progress_ms > schedule->self->wall_ms - RECENT_MS;
+    return is_held_up || is_at_risk ? 0 : UINT64_MAX;
 }

@@ -5,6 +5,8 @@
 #ifndef NODE_CORE_SCHEDULER_PATH_WARNING_H
 #define NODE_CORE_SCHEDULER_PATH_WARNING_H
 
+#include "proto/base/base.h"
+
 struct job;
 struct schedule;
 
@@ -12,7 +14,8 @@ enum {
     PATH_WARNING_MS = 15000
 }; // a permit, result or alert that is held up for this long raises the warning
 
-// Sets or clears job->path_warning, and logs a new warning. Called once per second for each job.
-void path_warning_tick_job(struct schedule *schedule, struct job *job);
+// Sets or clears job->path_warning, and logs a new warning. Returns the monotonic time of the next call,
+// which may have passed, or UINT64_MAX for none.
+uint64_t path_warning_maintain(struct schedule *schedule, struct job *job);
 
 #endif

@@ -16,12 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-void poison_guard_deinit(struct poison_guard *guard)
-{
-    free(guard->warned);
-    *guard = (struct poison_guard){0};
-}
-
 // A reported death is refuted if the same agent is still running. Silence is refuted once the node has been
 // back, because it then reports what became of its runs.
 static bool is_refuted(const void *context, const struct attempt *attempt)
@@ -55,17 +49,6 @@ bool poison_guard_suspects(const struct schedule *schedule, const struct job *jo
     return is_suspect(schedule, job, &evidence);
 }
 
-static void warn(struct poison_guard *guard, struct job *job, uint16_t trigger, const char *reason)
-{
-    if (trigger >= job->trigger_count || !jobs_set_warning(&job->triggers[trigger], reason))
-        return;
-    for (size_t i = 0; i < guard->warned_count; i++)
-        if (strcmp(guard->warned[i], job->name) == 0)
-            return;
-    snprintf(*APPEND(guard->warned, guard->warned_count, guard->warned_capacity), NAME_JOB_SIZE, "%s",
-             job->name);
-}
-
 bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     struct crash_evidence evidence = poison_guard_evidence(schedule);
@@ -80,31 +63,19 @@ bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct 
             ? reason_make(REASON_QUARANTINED_ON_NODE, node, CRASH_REPEAT_COUNT)
             : reason_make(REASON_QUARANTINED, node, fleet_node_name(schedule->fleet, &evidence.ids[1]));
     schedule_skip(schedule, job, pending, reason.packed);
-    warn(&schedule->poison, job, pending->key.trigger, reason.packed);
+    if (pending->key.trigger < job->trigger_count)
+        (void)jobs_set_warning(&job->triggers[pending->key.trigger], reason.packed);
     return true;
 }
 
-static void clear_warnings(struct job *job)
+void poison_guard_review(const struct schedule *schedule, struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         const char *warning = job->triggers[i].warning;
         enum reason_code code = warning ? reason_code(warning) : REASON_NONE;
-        if (code == REASON_QUARANTINED || code == REASON_QUARANTINED_ON_NODE)
-            (void)jobs_set_warning(&job->triggers[i], "");
-    }
-}
-
-void poison_guard_tick(struct schedule *schedule)
-{
-    struct poison_guard *guard = &schedule->poison;
-    struct crash_evidence evidence = poison_guard_evidence(schedule);
-    for (size_t i = guard->warned_count; i-- > 0;) {
-        struct job *job = jobs_find(schedule->jobs, guard->warned[i]);
-        if (job && job->row && job->ownership.role != OWNER_STATE_NONE &&
-            is_suspect(schedule, job, &evidence))
+        if (code != REASON_QUARANTINED && code != REASON_QUARANTINED_ON_NODE)
             continue;
-        if (job)
-            clear_warnings(job);
-        SORTED_REMOVE(guard->warned, guard->warned_count, i);
+        if (!job->row || job->ownership.role == OWNER_STATE_NONE || !poison_guard_suspects(schedule, job))
+            (void)jobs_set_warning(&job->triggers[i], "");
     }
 }

@@ -15,19 +15,13 @@ struct schedule;
 
 enum { POISON_PAUSE_MS = 3600 * 1000 };
 
-struct poison_guard {
-    char (*warned)[NAME_JOB_SIZE]; // owned; the jobs that show the guard's warning on this node
-    size_t warned_count, warned_capacity;
-};
-
-void poison_guard_deinit(struct poison_guard *guard);
 // Returns the input of the functions in crash_evidence.h, which refers to this node's view of the fleet.
 struct crash_evidence poison_guard_evidence(const struct schedule *schedule);
 // If the guard holds the attempt back, records it as skipped and returns true.
 bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Returns false if poison_guard_skip() would skip no attempt of the job. Both search all of its attempts.
 bool poison_guard_suspects(const struct schedule *schedule, const struct job *job);
-// Removes the warning from jobs that are no longer held back or have another owner. Call once per second.
-void poison_guard_tick(struct schedule *schedule);
+// Removes the warning once the job is no longer held back or has another owner.
+void poison_guard_review(const struct schedule *schedule, struct job *job);
 
 #endif

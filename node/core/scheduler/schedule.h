@@ -55,7 +55,6 @@ struct schedule {
     struct permits *permits;
     struct voter *voter;
     struct orphans orphans;
-    struct poison_guard poison;
     struct dispatch dispatch;
     struct remote_dispatch remote;
     struct task_backlog tasks;

@@ -24,7 +24,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into the reason
+enum { NOTE_SIZE_MAX = 100 };  // bytes of a pause's note that are copied into the reason
+enum { REST_MS = 300 * 1000 }; // longest time between two looks at a paused job
 
 struct cause { // why a job is suspended
     enum ledger_status status;
@@ -255,14 +256,21 @@ int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
     return wall_ms + MIN_OF((SUSPENSION_GROWTH - 1) * length_ms, (int64_t)SUSPENSION_LONGEST_MS);
 }
 
-void suspension_tick(struct schedule *schedule, struct job *job)
+uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
 {
-    if (!job->row || !suspension_may_settle(schedule, job))
-        return;
+    const int64_t wall_ms = schedule->self->wall_ms;
+    if (!job->row || !job->suspension)
+        return UINT64_MAX;
+    // Other suspensions, and the end of a pause, need the job's other modules every second.
+    const bool may_rest = job->spec.is_paused && table_job_is_paused(job->row, wall_ms + 2 * REST_MS);
+    const uint64_t next_ms = may_rest ? schedule->self->now_ms + REST_MS : 0;
+    if (!suspension_may_settle(schedule, job))
+        return next_ms;
     if (job->ownership.role == OWNER_STATE_OWNER)
         close_pending(schedule, job);
-    if (schedule->self->wall_ms < job->suspension->write_ms)
-        return;
-    job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
-    suspension_flush(schedule, job);
+    if (wall_ms >= job->suspension->write_ms) {
+        job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, wall_ms);
+        suspension_flush(schedule, job);
+    }
+    return MIN_OF(next_ms, schedule->self->now_ms + (uint64_t)(job->suspension->write_ms - wall_ms));
 }

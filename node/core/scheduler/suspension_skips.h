@@ -51,7 +51,8 @@ void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
 // Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given
 // that the record is written at `wall_ms`.
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms);
-// Extends the skip record of a suspended job, if it is time to do so. Called once per second.
-void suspension_tick(struct schedule *schedule, struct job *job);
+// Extends the skip record of a suspended job, if it is time to do so. Returns the monotonic time of the next
+// call, which may have passed, or UINT64_MAX for none.
+uint64_t suspension_maintain(struct schedule *schedule, struct job *job);
 
 #endif

@@ -179,7 +179,6 @@ void support_core_deinit(struct support_core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    poison_guard_deinit(&core->schedule.poison);
     remote_dispatch_deinit(&core->schedule.remote);
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);

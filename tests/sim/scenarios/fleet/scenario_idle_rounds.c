@@ -90,6 +90,23 @@ static void due_time_just_after_a_pause_is_punctual(void **state)
     scenario_end(sim);
 }
 
+static void paused_job_rests_and_resumes_on_time(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_idle(1);
+    struct sim_node *node = sim->nodes[0];
+    const int64_t due_ms = scenario_time("2026-09-22 13:00:00");
+    scenario_define(node, &(struct sim_job){.name = "work", .every_ms = MINUTES(1), .work = {"for=10"}});
+    assert_int_equal(sim_client_put(sim, node, sim_job_pause_until(sim, "work", due_ms - 1000)),
+                     SIM_PUT_ADDED);
+    scenario_until(sim, "2026-09-22 12:33:30");
+    const struct heap *upkeep = &node->core->jobs.upkeep;
+    const uint32_t position = upkeep->positions[jobs_find(&node->core->jobs, "main/work")->index] - 1;
+    assert_true((uint64_t)upkeep->entries[position].due_ms > sim_node_now_ms(node));
+    assert_start_after(sim, (uint64_t)(due_ms - sim_node_wall_ms(node)));
+    scenario_end(sim);
+}
+
 static void retention_advances_every_minute(void **state)
 {
     (void)state;
@@ -137,6 +154,7 @@ int main(void)
         cmocka_unit_test(only_the_metered_node_defers_rounds),
         cmocka_unit_test(due_time_and_retry_are_punctual),
         cmocka_unit_test(due_time_just_after_a_pause_is_punctual),
+        cmocka_unit_test(paused_job_rests_and_resumes_on_time),
         cmocka_unit_test(retention_advances_every_minute),
         cmocka_unit_test(starvation_is_detected_and_ends),
         cmocka_unit_test(wrong_clock_is_detected),

@@ -87,7 +87,7 @@ static void takeover_waits_until_a_silent_peer_is_gone(void **state)
     start_takeover();
     for (int i = 0; i < 10; i++) {
         support_core_advance(core, TAKEOVER_RESEND_MS);
-        takeover_tick_job(&core->takeovers, job);
+        takeover_maintain(&core->takeovers, job);
         takeover_flush(&core->takeovers);
         assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
     }
@@ -101,7 +101,7 @@ static void tick(unsigned seconds)
 {
     for (unsigned i = 0; i < seconds; i++) {
         support_core_advance(core, TAKEOVER_RESEND_MS);
-        takeover_tick_job(&core->takeovers, job);
+        takeover_maintain(&core->takeovers, job);
         takeover_flush(&core->takeovers);
     }
 }

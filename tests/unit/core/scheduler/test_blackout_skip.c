@@ -64,21 +64,21 @@ static void range_is_written_after_a_minute_and_at_its_end(void **state)
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 20));
     assert_true(is_skipped_at(job, 20)); // the same event again
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     assert_true(is_skipped_at(job, 21));
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_range(0, REASON_CONST(BLACKOUT), 20, 21, 2);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 21 * MINUTE_MS);
     assert_true(is_skipped_at(job, 22));
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     // A growing range is rewritten at increasing intervals
     assert_int_equal(core->ledger.writer.skip_count, 1);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 20, 22, 3);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 2);
 }
 
@@ -90,7 +90,7 @@ static void different_reason_starts_a_new_range(void **state)
     assert_true(is_skipped_at(job, 25));
     assert_range(0, REASON_CONST(BEFORE_NOT_BEFORE), 5, 5, 1);
     support_core_advance(core, HOUR_MS);
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_range(1, REASON_CONST(BLACKOUT), 25, 25, 1);
 }
 
@@ -101,7 +101,7 @@ static void skips_of_previous_owner_are_not_recounted(void **state)
     job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + 25 * MINUTE_MS;
     assert_true(is_skipped_at(job, 25));
     support_core_advance(core, HOUR_MS);
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 
@@ -112,9 +112,9 @@ static void former_owner_writes_no_skip_record(void **state)
     assert_true(is_skipped_at(job, 25));
     job->ownership.role = OWNER_STATE_NONE;
     support_core_advance(core, HOUR_MS);
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     job->ownership.role = OWNER_STATE_OWNER;
-    blackout_skip_tick(&core->schedule, job);
+    blackout_skip_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
 }
 

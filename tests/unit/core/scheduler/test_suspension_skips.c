@@ -85,7 +85,7 @@ static void long_pause_writes_few_cumulative_records(void **state)
     for (int64_t minute = 1, next = 1; minute <= 24 * 60; minute++) {
         size_t before = core->ledger.writer.skip_count;
         support_core_advance(core, MINUTE_MS);
-        suspension_tick(&core->schedule, job);
+        suspension_maintain(&core->schedule, job);
         assert_int_equal(core->ledger.writer.skip_count, before + (minute == next));
         if (minute != next)
             continue;
@@ -95,7 +95,7 @@ static void long_pause_writes_few_cumulative_records(void **state)
     assert_int_equal(core->ledger.writer.skip_count, 4);
     for (int64_t day = 0; day < 30; day++) {
         support_core_advance(core, SUSPENSION_LONGEST_MS);
-        suspension_tick(&core->schedule, job);
+        suspension_maintain(&core->schedule, job);
     }
     assert_in_range(core->ledger.writer.skip_count, 4 + 29, 4 + 30); // then about one record per day
 }
@@ -107,7 +107,7 @@ static void due_times_before_the_pause_are_missed(void **state)
     support_core_advance(core, 3 * MINUTE_MS); // three due times pass unhandled
     pause(job);
     support_core_advance(core, 2 * MINUTE_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 2);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
     assert_int_equal(core->ledger.writer.skips[0].count, 3);
@@ -123,12 +123,12 @@ static void a_new_cause_of_blocking_starts_a_new_skip_record(void **state)
     jobs_set_problem(job, no_label.packed);
     suspension_update(&core->schedule, job);
     support_core_advance(core, 5 * MINUTE_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_string_equal(last_skip()->reason, no_label.packed);
     jobs_set_problem(job, drained.packed);
     suspension_update(&core->schedule, job);
     support_core_advance(core, HOUR_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_string_equal(last_skip()->reason, drained.packed);
     assert_skip_range(LEDGER_BLOCKED, 5, 64);
 }
@@ -141,7 +141,7 @@ static void a_drifting_clock_error_does_not_split_the_skip_record(void **state)
         jobs_set_problem(job, reason_make(REASON_NODE_CLOCK_IMPRECISE, "one", error_ms, 100).packed);
         suspension_update(&core->schedule, job);
         support_core_advance(core, HOUR_MS);
-        suspension_tick(&core->schedule, job);
+        suspension_maintain(&core->schedule, job);
     }
     assert_int_equal(last_skip()->occurrence.due_ms, SUPPORT_WALL_MS + MINUTE_MS);
 }
@@ -154,7 +154,7 @@ static void blocked_due_time_can_still_be_caught_up(void **state)
     suspension_update(&core->schedule, job);
     assert_int_equal(job->suspension->status, LEDGER_BLOCKED);
     support_core_advance(core, 5 * MINUTE_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_skip_range(LEDGER_BLOCKED, 1, 4); // the last due time can still be caught up
 }
 
@@ -165,10 +165,10 @@ static void claim_made_before_a_pause_is_not_started(void **state)
     support_core_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_wake(&core->schedule, job);
     pause(job);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_int_equal(job->pending.count, 1); // the job may still be resumed before the due time
     support_core_advance(core, SCHEDULE_AHEAD_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_int_equal(job->pending.count, 0);
     assert_skip_range(LEDGER_SKIPPED, 1, 1);
 }
@@ -181,10 +181,10 @@ static void only_first_replica_records_skips_of_ownerless_job(void **state)
     jobs_set_problem(job, "no node has role=storage");
     suspension_update(&core->schedule, job);
     support_core_advance(core, HOUR_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     job->ranking.records_skips = true;
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_skip_range(LEDGER_BLOCKED, 1, 59);
 }
 
@@ -196,10 +196,10 @@ static void node_with_wrong_clock_records_no_calendar_skips(void **state)
     job->spec.needs_clock = true;
     core->self.clock.is_distrusted = true;
     support_core_advance(core, HOUR_MS);
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
     job->spec.needs_clock = false;
-    suspension_tick(&core->schedule, job);
+    suspension_maintain(&core->schedule, job);
     assert_skip_range(LEDGER_SKIPPED, 1, 60);
 }
 
