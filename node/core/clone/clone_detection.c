@@ -62,15 +62,13 @@ void clone_on_beacon(struct core *core, const struct address *from)
 void clone_on_signed(struct core *core, struct bytes envelope)
 {
     const struct members *members = gossip_members(core->fleet.gossip);
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t sent_count = core->fleet.clone.is_unsent ? 0 : CLONE_NOTIFY_COUNT;
     if (core->fleet.clone.is_unsent && links_is_open(&core->net, &core->self.id))
         send_to_clone(core, KIND_CLAIM);
     core->fleet.clone.is_unsent = false;
-    message_list_encode(&envelope, 1, &body);
     for (size_t i = 0; i < members->count && sent_count < CLONE_NOTIFY_COUNT; i++)
         if (!members_is_self(members, members->nodes[i]) && members_is_counted(members->nodes[i]))
-            sent_count += links_send(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, buffer_view(&body));
+            sent_count += links_send_record(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, envelope);
 }
 
 static bool is_older(const struct core *core, const struct member_alive *other)

@@ -12,14 +12,6 @@ bool fixed_delay_is(const struct trigger_state *state)
     return state->end_period_ms > 0;
 }
 
-bool fixed_delay_is_used(const struct job *job)
-{
-    for (size_t i = 0; i < job->trigger_count; i++)
-        if (fixed_delay_is(&job->triggers[i]))
-            return true;
-    return false;
-}
-
 // Returns true if the due time is left open because it may have ended on an offline node (job/evidence.h).
 static bool is_in_doubt(const struct job *job, const struct attempts_row *due, int64_t horizon_ms)
 {

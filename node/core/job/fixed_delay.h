@@ -17,7 +17,6 @@ struct trigger_state;
 
 // Returns true if the trigger is a fixed-delay trigger.
 bool fixed_delay_is(const struct trigger_state *state);
-bool fixed_delay_is_used(const struct job *job); // true if any of the job's triggers is one
 // Computes the next due time in Unix ms. Returns false if a run is unfinished or the schedule has ended.
 bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *state,
                         int64_t *ret_due_ms);

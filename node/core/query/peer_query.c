@@ -231,13 +231,11 @@ void peer_query_preflight(struct ingest *ingest, struct answer *answer, const st
 {
     struct message_query message = {
         .number = answer->query, .type = MESSAGE_QUERY_PREFLIGHT, .definition = job->spec.definition_id};
-    const struct bytes definition = table_record_bytes(job->row->active);
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     assert(count > 0); // an empty list would query all nodes
     memcpy(message.job, answer->job, sizeof message.job);
-    message_list_encode(&definition, 1, &body);
     for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
-        (void)links_send(ingest->net, &nodes[i], MESSAGE_RECORDS, buffer_view(&body));
+        (void)links_send_record(ingest->net, &nodes[i], MESSAGE_RECORDS,
+                                table_record_bytes(job->row->active));
     query_peers(ingest, answer, &message, nodes, count);
 }
 

@@ -28,17 +28,15 @@ void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct byt
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
     size_t count = replication_find_holders(ledger, &job, 1, holders);
-    CLEANUP(buffer_deinit) struct buffer envelope = {0}, message = {0};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
     if (!count)
         return;
     envelope_sign(&ledger->self->signer, kind, body, &envelope);
-    struct bytes item = buffer_view(&envelope);
-    message_list_encode(&item, 1, &message);
     const bool may_dial = !replication_turn_ms(ledger, job); // otherwise the final record is not much later
     for (size_t i = 0; i < count; i++)
         if (fleet_is_counted(ledger->fleet, &holders[i]) &&
             (may_dial || links_is_open(ledger->net, &holders[i])))
-            links_send(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&message));
+            links_send_record(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&envelope));
 }
 
 static void remove_item(struct provisional *provisional, size_t at)

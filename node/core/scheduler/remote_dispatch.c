@@ -81,12 +81,8 @@ void remote_dispatch_send_definition(struct schedule *schedule, const struct has
                                      const struct node_id *to)
 {
     const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){*id});
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (!record)
-        return;
-    const struct bytes envelope = table_record_bytes(record);
-    message_list_encode(&envelope, 1, &body);
-    (void)links_send(schedule->net, to, MESSAGE_RECORDS, buffer_view(&body));
+    if (record)
+        (void)links_send_record(schedule->net, to, MESSAGE_RECORDS, table_record_bytes(record));
 }
 
 // Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first

@@ -289,6 +289,14 @@ bool links_send(struct net *net, const struct node_id *node, enum message_type t
     return send(net, node, type, body, false);
 }
 
+bool links_send_record(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes envelope)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_list_encode(&envelope, 1, &body);
+    return links_send(net, node, type, buffer_view(&body));
+}
+
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
     return send(net, node, type, body, true);

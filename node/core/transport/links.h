@@ -81,6 +81,9 @@ void links_sweep(struct links *links);
 // Sends a message, opening a link if needed. Returns false, without sending, if the node's address or key is
 // unknown or too much data is queued.
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body);
+// Like links_send(), for a message that lists one record.
+bool links_send_record(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes envelope);
 // Returns false if this node or `node` is a worker that may not send or get this type of message
 // (membership/worker_rules.h). links_send() fails for such a message.
 bool links_may_send(const struct net *net, const struct node_id *node, enum message_type type);
