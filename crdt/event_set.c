@@ -6,8 +6,7 @@
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
 #include "proto/base/sorted_array.h"
-
-enum { MINUTE_MS = 60000 };
+#include "proto/base/time_units.h"
 
 static int compare_id(const struct tree_node *node, const void *key)
 {

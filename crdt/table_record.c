@@ -2,13 +2,13 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "proto/base/time_units.h"
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define DAY_MS (24LL * 3600 * 1000)
 // How long a resume record is kept. Once it is dropped, a peer could resend the pause that it ended, which at
 // worst pauses the job again.
 #define RESUME_REMEMBER_MS (400 * DAY_MS)

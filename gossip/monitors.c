@@ -2,8 +2,9 @@
 
 #include "gossip/failure_detector.h"
 #include "gossip/state.h"
+#include "proto/base/time_units.h"
 
-enum { UNSUITABLE = 2 * PROFILE_COUNT, DAY_MS = 24 * 3600 * 1000 };
+enum { UNSUITABLE = 2 * PROFILE_COUNT };
 
 enum profile monitors_pace(const struct members *members, const struct members_node *node)
 {

@@ -3,11 +3,10 @@
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/time_units.h"
 #include "proto/record/definition.h"
 
 #include <string.h>
-
-#define DAY_MS (24 * 3600 * 1000LL)
 
 enum { RETRY_RERUN_COUNT_MAX = 2 }; // reruns of lost attempts, in addition to the configured retries
 

@@ -1,6 +1,5 @@
 #include "proto/base/time_text.h"
-
-enum { DAY_MS = 24 * 3600 * 1000 };
+#include "proto/base/time_units.h"
 
 void duration_print(uint64_t duration_ms, char *out)
 {

@@ -1,9 +1,8 @@
 #include "proto/record/transient_job.h"
+#include "proto/base/time_units.h"
 
 #include <stdio.h>
 #include <string.h>
-
-#define HOUR_MS (3600LL * 1000)
 
 enum { HOUR_DIGIT_COUNT = 6 };
 

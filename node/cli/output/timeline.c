@@ -5,13 +5,11 @@
 
 #include "node/cli/output/local_time.h"
 #include "proto/base/name_validation.h"
+#include "proto/base/time_units.h"
 
 enum {
     GAP_WIDTH = 2,
     TICK_WIDTH_MIN = 12,
-    MINUTE_MS = 60 * 1000,
-    HOUR_MS = 60 * MINUTE_MS,
-    DAY_MS = 24 * HOUR_MS,
 };
 
 static const struct {

@@ -8,8 +8,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
-
-#define HOUR_MS (3600 * 1000LL)
+#include "proto/base/time_units.h"
 
 enum { SAMPLE_COUNT = 64 }; // due times among which the shortest interval is sought
 

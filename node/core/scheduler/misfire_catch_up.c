@@ -10,11 +10,10 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/ids.h"
+#include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
-
-#define MINUTE_MS (60 * 1000LL)
 
 static_assert(DEFINITION_CATCH_UP_COUNT_MAX <= SCHEDULE_QUEUE_MAX, "all late runs must be able to wait");
 

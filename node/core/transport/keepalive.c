@@ -5,6 +5,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
+#include "proto/base/time_units.h"
 
 static const uint64_t STEPS_MS[] = {15000, 25000, 50000, 100000, 130000};
 
@@ -53,7 +54,6 @@ uint64_t keepalive_idle_bytes_per_day(const struct net *net)
 {
     // Sizes of one exchange. A ping to a slow node has its digests in full, and TCP adds an acknowledgement.
     enum { PROBE_SIZE = 146, SLOW_PROBE_SIZE = 165, STREAM_PROBE_SIZE = 255, KEEPALIVE_SIZE = 200 };
-    enum { DAY_MS = 24 * 3600 * 1000 };
     const struct members_node *self = gossip_find(net->fleet->gossip, &net->self->id);
     uint64_t bytes = monitors_probes_per_day(gossip_members(net->fleet->gossip)) *
                      (self->profile == PROFILE_LAN ? PROBE_SIZE : SLOW_PROBE_SIZE);

@@ -3,8 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base/sorted_array.h"
-
-enum { HOUR_MS = 3600 * 1000 };
+#include "proto/base/time_units.h"
 
 void rate_limit_deinit(struct rate_limit *limit)
 {

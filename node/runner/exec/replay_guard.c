@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/spread_settings.h"
 
-enum { SLOT_COUNT_MIN = 64, HOUR_MS = 3600 * 1000 };
+enum { SLOT_COUNT_MIN = 64 };
 
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence)
 {

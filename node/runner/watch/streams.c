@@ -12,9 +12,9 @@
 #include "node/os/process_log.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
 
 enum {
-    HOUR_MS = 3600 * 1000,
     BURST_MS = 10 * 60 * 1000,   // a burst may use this much of the hourly rate in advance
     WARNING_MS = 15 * 60 * 1000, // how long an overlong line stays in the status; alerts wait 10 minutes
     DROP_PERIOD_MS = 10 * 1000,  // between two records of dropped lines

@@ -11,8 +11,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
-
-enum { DAY_MS = 24 * 3600 * 1000 };
+#include "proto/base/time_units.h"
 
 // ---- findings from the agent's status ----
 

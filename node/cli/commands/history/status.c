@@ -18,10 +18,10 @@
 #include "node/cli/output/wrap.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
+#include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 
 enum {
-    DAY_MS = 24 * 3600 * 1000,
     NEXT_COUNT = CONTROL_OVERVIEW_NEXT_COUNT,
 };
 

@@ -27,6 +27,7 @@
 #include "node/cli/validate/secret_warnings.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
+#include "proto/base/time_units.h"
 
 enum {
     CHECK_NEXT_COUNT = 5,
@@ -37,8 +38,6 @@ enum {
     CHECK_TIME_COUNT_MAX = 500000,
     CHECK_NAMES_MAX = 4,
 };
-
-#define DAY_MS (24LL * 3600 * 1000)
 
 // ---- DST changes ----
 

@@ -16,9 +16,10 @@
 #include "node/io/http/http_auth.h"
 #include "node/io/http/webhook_request.h"
 #include "node/os/clock.h"
+#include "proto/base/time_units.h"
 #include "proto/record/transient_job.h"
 
-enum { PORT_DEFAULT = 5281, CONFIRM_MS = 20000, POLL_MS = 100, DAY_MS = 24 * 3600 * 1000 };
+enum { PORT_DEFAULT = 5281, CONFIRM_MS = 20000, POLL_MS = 100 };
 
 enum action { ADD, SET, ROTATE, REMOVE, LIST };
 static const char *const ACTIONS[] = {"add", "set", "rotate", "rm", "list"};

@@ -5,11 +5,10 @@
 
 #include "node/calendar/calendar_arithmetic.h"
 #include "node/cli/output/arena_text.h"
+#include "proto/base/time_units.h"
 
-#define SPOOL     "/var/spool/anacron"
-#define BLANKS    " \t"
-#define MINUTE_MS (60 * 1000LL)
-#define DAY_MS    (CALENDAR_DAY_S * 1000LL)
+#define SPOOL  "/var/spool/anacron"
+#define BLANKS " \t"
 
 enum {
     START_MINUTE = 7 * 60 + 30,
