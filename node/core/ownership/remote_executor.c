@@ -120,13 +120,17 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
 {
     const struct attempts_key key =
         attempts_key_of(&message->claim.occurrence, message->claim.occurrence.due_ms);
+    const struct table_run_request *request =
+        table_find_run_request(&takeovers->self->table, &(struct record_id){key.cause});
+    // The runner denies an earlier start, and this clock may be behind the owner's.
+    const int64_t earliest_ms = MAX_OF(request ? request->body.not_before_ms : 0, key.due_ms);
     const struct jobs_pending pending = {
         .key = key,
         .attempt = message->claim.attempt,
         // FRAME_QUEUED makes the runner accept a late start. The owner has already checked that it is not too
         // late.
         .cause = FRAME_QUEUED,
-        .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), key.due_ms)};
+        .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), earliest_ms)};
     if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
         return;
     owner_state_dispatched(&job->ownership);
