@@ -86,6 +86,7 @@ struct job_suspension {        // state of a suspended job (scheduler/suspension
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
     int64_t since_ms; // wall time at which this node noticed the suspension
+    int64_t until_ms; // wall time at which its pauses expire, or INT64_MAX
     int64_t write_ms; // wall time at which the next skip record is written
     struct skip_range ranges[LIMIT_TRIGGER_COUNT_MAX]; // by trigger
 };

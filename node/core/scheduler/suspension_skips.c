@@ -49,6 +49,16 @@ static const struct table_record *first_pause(const struct table_job *row, int64
     return first;
 }
 
+// Returns when the last of the job's pauses expires, or INT64_MAX if one does not or the job is not paused.
+static int64_t pause_end_ms(const struct job *job)
+{
+    int64_t end_ms = 0;
+    for (const struct table_record *pause = NULL;
+         job->row && job->spec.is_paused && (pause = table_job_next_pause(job->row, pause));)
+        end_ms = MAX_OF(end_ms, pause->until_ms ? pause->until_ms : INT64_MAX);
+    return end_ms ? end_ms : INT64_MAX;
+}
+
 // Copies the pause's note, truncated at a character boundary if necessary.
 static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
 {
@@ -123,6 +133,7 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     int64_t first_ms;
     if (!state->compiled)
         return;
+    until_ms = MIN_OF(until_ms, job->suspension->until_ms - 1); // the end is noticed up to a second late
     // Before the first skip record of a suspension, record any unhandled due times from before the suspension
     // as missed. A pause applies to every node, so its due times are not left open. If a node did not know of
     // the pause and ran one, that result outranks the skip record.
@@ -203,6 +214,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
         return;
     if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
         reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+        job->suspension->until_ms = pause_end_ms(job);
         return;
     }
     if (is_same_status) // only the reason has changed, so the suspension keeps its start time
@@ -216,6 +228,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
     *job->suspension = (struct job_suspension){.status = cause.status,
                                                .from_ms = cause.from_ms,
                                                .since_ms = schedule->self->wall_ms,
+                                               .until_ms = pause_end_ms(job),
                                                .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
     reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
     if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
@@ -262,7 +275,7 @@ uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
     if (!job->row || !job->suspension)
         return UINT64_MAX;
     // Other suspensions, and the end of a pause, need the job's other modules every second.
-    const bool may_rest = job->spec.is_paused && table_job_is_paused(job->row, wall_ms + 2 * REST_MS);
+    const bool may_rest = job->spec.is_paused && job->suspension->until_ms > wall_ms + 2 * REST_MS;
     const uint64_t next_ms = may_rest ? schedule->self->now_ms + REST_MS : 0;
     if (!suspension_may_settle(schedule, job))
         return next_ms;

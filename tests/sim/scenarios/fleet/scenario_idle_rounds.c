@@ -83,8 +83,9 @@ static void due_time_just_after_a_pause_is_punctual(void **state)
     int64_t due_ms = scenario_time("2026-09-22 12:10:00");
     for (uint64_t minutes = 2; minutes < 8; minutes++) { // each length ends at another phase of the rounds
         due_ms += (int64_t)MINUTES(minutes);
-        assert_int_equal(sim_client_put(sim, node, sim_job_pause_until(sim, "work", due_ms - 1000)),
-                         SIM_PUT_ADDED);
+        assert_int_equal(
+            sim_client_put(sim, node, sim_job_pause_until(sim, "work", due_ms - (minutes % 2 ? 1000 : 1))),
+            SIM_PUT_ADDED);
         assert_start_after(sim, (uint64_t)(due_ms - sim_node_wall_ms(node)));
     }
     scenario_end(sim);
