@@ -142,6 +142,15 @@ static bool has_missing_peer(const struct net *net)
     return false;
 }
 
+// Returns true if a live peer has not answered since this node moved. It may have moved too.
+static bool has_peer_behind(const struct members *members)
+{
+    for (size_t i = 0; i < members->count; i++)
+        if (members->nodes[i]->is_behind && members_is_counted(members->nodes[i]))
+            return true;
+    return false;
+}
+
 // Returns true if a peer was lost recently. It may have changed its address and be looking for us too.
 static bool has_recent_loss(const struct net *net)
 {
@@ -178,7 +187,10 @@ static void send_beacons(void *context, struct timeout *timer)
         return;
     }
     bool is_complete = !has_missing_peer(net);
-    if (!is_complete && !random_below(&net->self->random, live_count))
+    const bool is_first = discovery->wait_ms == DISCOVERY_WAIT_MS_MIN;
+    discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
+    if ((!is_complete && !random_below(&net->self->random, live_count)) ||
+        (is_first && has_peer_behind(members)))
         broadcast(net, false);
     const bool is_urgent = !is_complete && net->self->profile == PROFILE_LAN && has_recent_loss(net);
     timer_start(&net->timers, timer,

@@ -1,8 +1,8 @@
 // discovery.h - peer discovery: how nodes find each other again after their addresses change.
 //
 // A node's alive record lists its addresses. When they change, it signs a new record, gossips it and pings
-// every peer; each peer verifies the new address and switches to it. A node behind NAT or a tunnel is
-// answered at the source address of its datagrams (gossip/probe.h).
+// every peer; each peer verifies the new address and switches to it. If some do not answer, one beacon
+// follows. A node behind NAT or a tunnel is answered at the source address of its datagrams (gossip/probe.h).
 //
 // If all nodes moved at once, or while one was offline, that node gets no replies. It then sends beacons
 // (proto/transport/beacon.h) to its local networks and to the peers' former addresses, backing off to one per
