@@ -22,7 +22,6 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_server.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
@@ -149,6 +148,7 @@ static void become_ready(struct core *core)
     clock_begin(&core->ingest);
     core->self.clock.query_until_ms = core->self.now_ms + CLOCK_QUERY_MS;
     clock_evaluate(&core->ingest);
+    housekeeping_plan_pruning(core);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     member_events_ready(&core->sources);
@@ -230,7 +230,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_HELLO:
         slots_changed(core, frame->slots);
         memcpy(core->sources.check.boot, frame->boot, sizeof core->sources.check.boot);
-        core->runs.needs_resume = true;
+        run_events_resume(&core->schedule);
         return;
     case FRAME_HEARTBEAT:
         // A heartbeat means that the runner has reported all running processes, because it sends those first
@@ -483,15 +483,13 @@ static void handle_resume(struct core *core, uint64_t gap_ms)
     if (gap_ms > CORE_SUSPEND_MS)
         peers_renew(&core->net);
     core->fleet.returned_ms = core->self.now_ms;
-    core->runs.needs_resume = true;
+    run_events_resume(&core->schedule);
     fleet_dirty(&core->fleet);
 }
 
 static void tick(struct core *core)
 {
     fleet_pump(core);
-    if (core->self.is_loaded)
-        discovery_tick(&core->net);
     if (!core->self.is_ready)
         return;
     // Check that the clock can be trusted before scheduling any jobs
@@ -504,11 +502,8 @@ static void tick(struct core *core)
     if (!core->self.effort.is_brief)
         core->has_jobs_due = schedule_run_due(&core->schedule);
     voter_tick(&core->voter);
-    vote_wait_tick(&core->schedule);
-    run_events_tick(&core->schedule);
-    coalesce_tick(&core->runs);
-    peer_reply_tick(&core->api);
-    api_tick(&core->api);
+    vote_wait_take_own(&core->schedule);
+    webhooks_tick(&core->sources);
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
     housekeeping_tick(core);
@@ -552,7 +547,7 @@ void core_step(struct core *core, const struct event *event)
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     api_watch_tick(&core->api);
-    paths_advance(&core->net);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     clock_end(&core->ingest);
     table_job_cache_trim(core->self.table.decoded);
 }
@@ -574,26 +569,17 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_wall_ms = INT64_MAX;
     if (core->self.clock.is_restarting)
         return;
-    *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
-    *ret_now_ms = MIN_OF(*ret_now_ms, paths_deadline_ms(&core->net));
+    *ret_now_ms = MIN_OF(fleet_deadline_ms(core), timer_queue_deadline_ms(&core->net.timers));
     if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
     if (has_leftover_work(core) || completions_has_pending(&core->sources))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(housekeeping_deadline_ms(core), runs_deadline_ms(&core->runs)));
+    *ret_now_ms = MIN_OF(*ret_now_ms, housekeeping_deadline_ms(core));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
-    *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));
-    if (core->takeovers.resume_ms)
-        *ret_now_ms = MIN_OF(*ret_now_ms, core->takeovers.resume_ms);
-    *ret_now_ms = MIN_OF(*ret_now_ms, ledger_flush_deadline_ms(&core->runs));
-    *ret_now_ms = MIN_OF(*ret_now_ms, peer_reply_deadline_ms(&core->api));
     *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
-    for (size_t i = 0; i < core->answers.count; i++)
-        if (core->answers.items[i]->poll_ms)
-            *ret_now_ms = MIN_OF(*ret_now_ms, core->answers.items[i]->poll_ms);
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;
 }

@@ -10,6 +10,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
@@ -57,6 +58,9 @@ static void connect(struct core *core)
     core->schedule.voter = &core->voter;
     triggers_init(&core->schedule);
     reconciler_init(&core->api);
+    core->answers.on_continue = api_continue_request;
+    core->answers.check_peers = peer_reply_check;
+    core->answers.context = &core->api;
 }
 
 struct core *core_new(void)
@@ -78,6 +82,7 @@ void core_free(struct core *core)
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
+    timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
@@ -89,7 +94,6 @@ void core_free(struct core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    poison_guard_deinit(&core->schedule.poison);
     remote_dispatch_deinit(&core->schedule.remote);
     task_backlog_deinit(&core->schedule.tasks);
     free(core->schedule.breaker_reads);

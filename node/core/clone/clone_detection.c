@@ -11,6 +11,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
+#include "node/core/scheduler/run_events.h"
 #include "node/core/state/outbox.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
@@ -61,15 +62,13 @@ void clone_on_beacon(struct core *core, const struct address *from)
 void clone_on_signed(struct core *core, struct bytes envelope)
 {
     const struct members *members = gossip_members(core->fleet.gossip);
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     size_t sent_count = core->fleet.clone.is_unsent ? 0 : CLONE_NOTIFY_COUNT;
     if (core->fleet.clone.is_unsent && links_is_open(&core->net, &core->self.id))
         send_to_clone(core, KIND_CLAIM);
     core->fleet.clone.is_unsent = false;
-    message_list_encode(&envelope, 1, &body);
     for (size_t i = 0; i < members->count && sent_count < CLONE_NOTIFY_COUNT; i++)
         if (!members_is_self(members, members->nodes[i]) && members_is_counted(members->nodes[i]))
-            sent_count += links_send(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, buffer_view(&body));
+            sent_count += links_send_record(&core->net, &members->nodes[i]->id, MESSAGE_RECORDS, envelope);
 }
 
 static bool is_older(const struct core *core, const struct member_alive *other)
@@ -84,6 +83,15 @@ static bool is_older(const struct core *core, const struct member_alive *other)
     return own_ms > other->active_ms;
 }
 
+static timer_callback check_other;
+
+// Has check_other() run in the next second. It goes on for as long as the other process is remembered.
+static void watch_other(struct core *core)
+{
+    timer_start(&core->self.timers, &core->clone_timer, timer_next_second_ms(core->self.now_ms), check_other,
+                core);
+}
+
 void clone_load(struct core *core, struct bytes value)
 {
     struct clone *clone = &core->fleet.clone;
@@ -93,6 +101,7 @@ void clone_load(struct core *core, struct bytes value)
         return;
     clone->is_passive = true;
     clone->seen_ms = clone->probe_ms = core->self.now_ms;
+    watch_other(core);
 }
 
 static void become_passive(struct core *core, const struct member_alive *other)
@@ -104,6 +113,7 @@ static void become_passive(struct core *core, const struct member_alive *other)
     clone->is_passive = true;
     clone->address = other->addresses[0];
     clone->seen_ms = core->self.now_ms;
+    watch_other(core);
     // Contact the original node immediately, to report this clone and its runs
     clone->probe_ms = core->self.now_ms;
     address_print(&clone->address, address);
@@ -131,7 +141,7 @@ static void become_active(struct core *core, uint64_t generation)
         "the node this machine was cloned from is no longer reachable; this machine takes over its identity");
     event_log_add(&core->self, NULL, NULL, REASON_LOG_CLONE_ACTIVE);
     core->fleet.returned_ms = core->self.now_ms;
-    core->runs.needs_resume = true;
+    run_events_resume(&core->schedule);
     refute(core, generation);
     fleet_dirty(&core->fleet);
 }
@@ -141,6 +151,7 @@ static void record_clone(struct core *core, const struct member_alive *copy)
     struct clone *clone = &core->fleet.clone;
     bool is_new = !clone->seen_ms || !address_equal(&clone->address, &copy->addresses[0]);
     clone->seen_ms = core->self.now_ms;
+    watch_other(core);
     clone->address = copy->addresses[0];
     if (!is_new)
         return;
@@ -250,11 +261,14 @@ static void poll_original(struct core *core, uint64_t silent_ms)
         discovery_broadcast(&core->net);
 }
 
-void clone_tick(struct core *core)
+static void check_other(void *context, struct timeout *timer)
 {
+    struct core *core = context;
+    (void)timer;
     struct clone *clone = &core->fleet.clone;
     if (!clone->seen_ms)
         return;
+    watch_other(core);
     uint64_t silent_ms = core->self.now_ms - clone->seen_ms;
     if (!clone->is_passive && silent_ms > CLONE_EXPIRY_MS) {
         clone->seen_ms = 0;

@@ -5,30 +5,23 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/quiet_jobs.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/late_claims.h"
-#include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
-#include "node/core/replication/anti_entropy.h"
-#include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/replication/provisional_results.h"
-#include "node/core/replication/replication.h"
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
-#include "node/core/transport/link_monitor.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/sources/custom_events.h"
@@ -41,9 +34,8 @@ enum {
     INTERVAL_MS = 1000,
     PRUNE_INTERVAL_MS = 60 * 1000,
     DEFERRED_INTERVAL_MS = INTERVAL_MS + FRAME_IDLE_BEAT_MS, // longest time between two rounds
-    REST_MS = 300 * 1000,  // time between two visits of a resting job; its old runs are evicted then
-    QUIET_STEP_MS = 20,    // each further quiet job rests this much longer: 100,000 make 100 visits a second
-    RECENT_MS = 60 * 1000, // time in which a result that finds no path to its downstream job is noticed
+    REST_MS = 300 * 1000, // time between two visits of a resting job; its old runs are evicted then
+    QUIET_STEP_MS = 20,   // each further quiet job rests this much longer: 100,000 make 100 visits a second
     STEP_JOB_COUNT = BOUND(1024, 2), // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000,    // how long an occurrence stays in memory once it has its final outcome
     // A trigger's schedule cursor is written to disk once it has advanced by this much
@@ -79,9 +71,8 @@ static void write_cursors(struct core *core, struct job *job)
 // Returns true if the node has work in progress whose timeouts the rounds enforce.
 static bool is_node_busy(const struct core *core)
 {
-    return core->runs.count || core->answers.count || core->takeovers.waiting_count ||
-           core->ledger.anti_entropy.is_walking || core->self.clock.query_until_ms ||
-           core->fleet.clone.seen_ms || stall_detection_is_busy(core);
+    return core->runs.count || core->answers.count || core->self.clock.query_until_ms ||
+           stall_detection_is_busy(core);
 }
 
 // Returns true if a deferred round could delay a run of the job or the report of its health.
@@ -106,55 +97,61 @@ static bool has_active_trigger(const struct job *job)
 {
     for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
          state++)
-        if (state->join || state->warning || state->fill_in.next_ms || dropped_is_unwritten(state) ||
-            (state->blackout && state->blackout->range.count))
+        if (state->join || state->warning || state->fill_in.next_ms || dropped_is_unwritten(state))
             return true;
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }
 
-static bool is_changing_hands(const struct job *job)
-{
-    return job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms ||
-           job->ranking.recheck_ms;
-}
-
 static bool has_open_runs(const struct job *job)
 {
-    return job->pending.count || job->run_count || job->has_open_fanout || job->open ||
-           job->late.has_deferred || job->late.needs_outcomes;
+    return job->pending.count || job->run_count || job->has_open_fanout || job->open;
 }
 
 // Returns for how long the job needs no housekeeping, unless jobs_wake() is called.
 static uint64_t rest_ms(const struct core *core, const struct job *job)
 {
-    if (has_active_trigger(job) || is_changing_hands(job) || has_open_runs(job) || job->suspension ||
-        job->path_warning || (job->spec.fanout_kind && core->schedule.remote.unreachable_count) ||
-        evidence_may_improve(job) || outcomes_of(job)->progress_ms > core->self.wall_ms - RECENT_MS)
+    if (has_active_trigger(job) || has_open_runs(job) || evidence_may_improve(job))
         return 0;
     // Jobs that were woken together spread out again
     return MIN_OF(health_report_rest_ms(&core->schedule, job),
                   REST_MS - job->index % 128 * (uint64_t)INTERVAL_MS);
 }
 
-static void plan_next_visit(struct core *core, struct job *job)
+// `next_ms` is the earliest monotonic time that a module has asked for.
+static void plan_next_visit(struct core *core, struct job *job, uint64_t next_ms)
 {
-    uint64_t wait_ms = rest_ms(core, job);
+    const uint64_t limit_ms = next_ms > core->self.now_ms ? next_ms - core->self.now_ms - 1 : 0;
+    uint64_t wait_ms = limit_ms ? rest_ms(core, job) : 0;
     const bool is_settled =
         wait_ms && job->awake_count <= 1 && health_report_is_settled(&core->schedule, job);
     const int64_t until_ms = is_settled ? quiet_until_ms(&core->jobs, job) : 0;
     if (until_ms)
         wait_ms =
             MIN_OF((uint64_t)(until_ms - core->self.wall_ms), REST_MS + job->index * (uint64_t)QUIET_STEP_MS);
-    jobs_rest(&core->jobs, job, wait_ms, until_ms);
+    jobs_rest(&core->jobs, job, MIN_OF(wait_ms, limit_ms), until_ms);
+}
+
+// Returns true if the job's pause has ended, or its signer's key has expired or become valid. No record says
+// so.
+static bool has_expired_terms(const struct core *core, const struct job *job)
+{
+    return job->spec.is_signer_expired != jobs_is_grant_invalid(&core->ingest, &job->spec.signer) ||
+           (job->spec.is_paused && !table_job_is_paused(job->row, core->self.wall_ms));
+}
+
+static void lower(uint64_t *next_ms, uint64_t at_ms)
+{
+    *next_ms = MIN_OF(*next_ms, at_ms);
 }
 
 static void maintain_job(struct core *core, struct job *job)
 {
     JOBS_WORK_ON(&core->jobs, job);
-    late_claims_tick(&core->ingest, job);
-    takeover_tick_job(&core->takeovers, job);
+    poison_guard_review(&core->schedule, job);
+    uint64_t next_ms = late_claims_maintain(&core->ingest, job);
+    lower(&next_ms, takeover_maintain(&core->takeovers, job));
     health_report_tick_job(&core->schedule, job);
-    path_warning_tick_job(&core->schedule, job);
+    lower(&next_ms, path_warning_maintain(&core->schedule, job));
     reconciler_review(&core->api, job);
     triggers_scan(&core->schedule, job);
     fill_in_tick(&core->schedule, job);
@@ -162,17 +159,15 @@ static void maintain_job(struct core *core, struct job *job)
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     jobs_count_attempts(&core->jobs, job);
     write_cursors(core, job);
-    suspension_tick(&core->schedule, job);
+    lower(&next_ms, suspension_maintain(&core->schedule, job));
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);
-    blackout_skip_tick(&core->schedule, job);
+    lower(&next_ms, blackout_skip_maintain(&core->schedule, job));
     core->round.is_busy = core->round.is_busy || is_job_busy(core, job);
-    jobs_tick(&core->ingest, job);
-    struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
-    if (row && !table_job_is_paused(row, core->self.wall_ms))
-        jobs_update(&core->ingest, row);
-    plan_next_visit(core, job);
+    if (job->row && has_expired_terms(core, job))
+        jobs_update(&core->ingest, job->row);
+    plan_next_visit(core, job, next_ms);
 }
 
 // Visits the jobs that were due when the round began. Thousands take several steps, or they would delay all
@@ -217,34 +212,32 @@ static void prune(struct core *core)
     ingest_apply_changes(&core->ingest);
 }
 
+static void prune_and_trim(void *context, struct timeout *timer)
+{
+    struct core *core = context;
+    (void)timer;
+    retention_trim_next(&core->ledger);
+    prune(core);
+    housekeeping_plan_pruning(core);
+}
+
+void housekeeping_plan_pruning(struct core *core)
+{
+    const uint64_t at_ms = (core->self.now_ms / PRUNE_INTERVAL_MS + 1) * PRUNE_INTERVAL_MS;
+    timer_start_lazy(&core->self.timers, &core->prune_timer, at_ms, prune_and_trim, core);
+}
+
 static void start_round(struct core *core)
 {
-    const uint64_t previous_ms =
-        core->housekeeping_ms ? core->housekeeping_ms - INTERVAL_MS : core->self.now_ms;
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
-    // Recheck all postponed takeover requests from peers, as some may have expired
-    takeover_answer_waiting(&core->takeovers, true);
-    link_monitor_tick(&core->net);
-    paths_tick(&core->net);
-    contact_history_tick(&core->fleet, catch_up_is_running(&core->ledger));
-    replication_tick(&core->ledger);
     stall_detection_tick(core);
-    anti_entropy_tick(&core->ledger);
-    zone_agreement_tick(&core->jobs);
-    catch_up_tick(&core->ledger);
     custom_events_tick(&core->sources);
     member_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
-    provisional_tick(&core->ledger);
-    poison_guard_tick(&core->schedule);
-    clone_tick(core);
-    ledger_apply_tick(&core->ingest);
     reconciler_survey(&core->api);
-    remote_dispatch_tick(&core->schedule);
     for (struct job *job; remote_dispatch_give_up(&core->schedule, &job);)
         takeover_reacquire(&core->takeovers, job);
-    remote_dispatch_offer(&core->schedule);
     wake_on_change(core);
     if (!core->round.is_open) // an unfinished round goes on, or its last jobs would never be reached
         core->round =
@@ -252,10 +245,6 @@ static void start_round(struct core *core)
                                 .began_ms = core->self.now_ms,
                                 .is_busy = core->self.profile != PROFILE_METERED || is_node_busy(core)};
     maintain_jobs(core);
-    if (core->self.now_ms / PRUNE_INTERVAL_MS != previous_ms / PRUNE_INTERVAL_MS) {
-        retention_tick(&core->ledger);
-        prune(core);
-    }
 }
 
 void housekeeping_tick(struct core *core)

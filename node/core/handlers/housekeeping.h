@@ -1,13 +1,14 @@
-// housekeeping.h - periodic maintenance of all modules and all jobs.
+// housekeeping.h - the rounds, which sample the node's state and maintain the jobs.
 //
-// A round calls every module's tick function, once per second. On an idle node with the metered profile, the
-// round is deferrable: it still runs with the first event after that second, but does not wake the process
-// for another FRAME_IDLE_BEAT_MS. No round leaves a function out, so a module that knows nothing of this is
-// at most 10 s late. Tick functions must therefore compare times instead of counting calls. State that needs
-// punctual rounds belongs in is_node_busy() or is_job_busy().
-// Of the jobs, a round visits only those that are due in `jobs.upkeep`. A job with nothing in progress rests
-// for minutes, so whoever gives it something to do must call jobs_wake(). Source: deferrable timers in Linux
-// (TIMER_DEFERRABLE).
+// A module that waits for a known time uses state/timer_queue.h instead.
+//
+// A round runs once per second. On an idle node with the metered profile it is deferred like a lazy timer: it
+// still runs with the first event after that second, but does not wake the process for another
+// FRAME_IDLE_BEAT_MS. State that needs punctual rounds belongs in is_node_busy() or is_job_busy().
+//
+// Of the jobs, a round visits only those that are due in `jobs.upkeep`, which needs less memory than a timer
+// for each. The *_maintain() functions say when they need the next visit. Otherwise a job rests for minutes,
+// so whoever gives it something to do must call jobs_wake().
 #ifndef NODE_CORE_HANDLERS_HOUSEKEEPING_H
 #define NODE_CORE_HANDLERS_HOUSEKEEPING_H
 
@@ -16,9 +17,10 @@
 struct core;
 struct event;
 
-// Runs periodic maintenance; called in every step of the event loop. Starts a round of maintenance once per
-// second and prunes the job table once per minute. A round that is too large for one step is continued in
-// batches in the following steps.
+// Has the job table and the history pruned once per minute from now on.
+void housekeeping_plan_pruning(struct core *core);
+// Starts a round once per second. A round that is too large for one step is continued in the following steps.
+// Call in every step.
 void housekeeping_tick(struct core *core);
 // Keeps the next round from being deferred if the event may have left work for it. Call before the tick.
 void housekeeping_on_event(struct core *core, const struct event *event);

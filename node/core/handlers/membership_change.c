@@ -15,7 +15,9 @@
 #include "node/core/event.h"
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
+#include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/job/zone_agreement.h"
 #include "node/core/ownership/owner_update.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/transport/datagram_peers.h"
@@ -61,6 +63,7 @@ static void update_digests(struct core *core)
     fleet->table_generation = core->self.table.generation;
     fleet->directory_generation = core->self.directory.generation;
     fleet->event_generation = core->self.events.generation;
+    ledger_apply_recheck(&core->ingest);
     const struct hash parts[] = {table_fingerprint(&core->self.table),
                                  directory_fingerprint(&core->self.directory),
                                  event_set_fingerprint(&core->self.events)};
@@ -79,7 +82,6 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
     // active again, it behaves as if it had been offline.
     if (fleet->gossip && !fleet_is_out(&core->fleet))
         gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
-    peers_advance(&core->net);
     if (gap_ms > GOSSIP_GAP_MS)
         fleet->returned_ms = core->self.now_ms;
     if (gap_ms > CONTACT_BRIEF_MS)
@@ -104,11 +106,20 @@ static void sign_suspicion(struct core *core, const struct member_suspicion *sus
     (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
 }
 
+// Starts the timers of the modules that follow the directory and the state of the members.
+static void announce_change(struct core *core)
+{
+    core->fleet.has_changed = true;
+    provisional_recheck(&core->ledger);
+    contact_history_recheck(&core->fleet);
+    zone_agreement_recheck(&core->jobs);
+}
+
 static void apply_directory(struct core *core)
 {
     if (!peers_update(&core->net))
         return;
-    core->fleet.has_changed = true;
+    announce_change(core);
     for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));)
         gossip_set_worker(core->fleet.gossip, &node->id, node->is_worker);
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
@@ -188,7 +199,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
     struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
-    core->fleet.has_changed = true;
+    announce_change(core);
     gossip_set_worker(core->fleet.gossip, id, fleet_is_worker(&core->fleet, id));
     contact_history_on_change(&core->fleet, id);
     member_events_on_change(&core->sources, id);
@@ -302,6 +313,5 @@ uint64_t fleet_deadline_ms(const struct core *core)
         return core->self.now_ms;
     uint64_t gossip_ms = fleet_is_out(&core->fleet) ? UINT64_MAX : gossip_deadline_ms(core->fleet.gossip);
     uint64_t rank_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
-    gossip_ms = MIN_OF(gossip_ms, peers_deadline_ms(&core->net));
     return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, rank_ms));
 }

@@ -102,7 +102,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         job->spec.zone_tag ? zones_find_item(&ingest->self->zones, definition->zone) : NULL;
     if (item && !item->tag) {
         item->tag = job->spec.zone_tag;
-        ingest->self->zones.compare_ms = 0;
+        zone_agreement_recheck(ingest->jobs);
     }
     jobs_clear_problem(job);
     job->spec.is_invalid = false;
@@ -512,12 +512,6 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         owner_enqueue(ingest->jobs, job);
 }
 
-void jobs_tick(struct ingest *ingest, struct job *job)
-{
-    if (job->row && job->spec.is_signer_expired != jobs_is_grant_invalid(ingest, &job->spec.signer))
-        jobs_update(ingest, job->row);
-}
-
 static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 {
     int64_t since_ms = stamp_wall_ms(since);
@@ -612,7 +606,7 @@ static void set_zone_version(struct ingest *ingest, struct bytes line)
     if (memcmp(version, ingest->self->zones.version, sizeof version) == 0)
         return;
     memcpy(ingest->self->zones.version, version, sizeof version);
-    ingest->self->zones.compare_ms = 0;
+    zone_agreement_recheck(ingest->jobs);
     fleet_renew_later(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }

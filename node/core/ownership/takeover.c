@@ -442,12 +442,21 @@ static bool send_for_job(struct takeovers *takeovers, size_t at, const struct jo
     return !find_unsent(takeovers, job, NULL);
 }
 
+// Looks at all deferred requests, as some may have expired.
+static void recheck_deferred(void *takeovers, struct timeout *timer)
+{
+    (void)timer;
+    takeover_answer_waiting(takeovers, true);
+}
+
 static void check_deferred(struct takeovers *takeovers)
 {
     bool all = takeovers->waiting_count <= TAKEOVER_WAITING_FEW &&
                takeovers->checked_changes != gossip_members(takeovers->fleet->gossip)->change_count;
     if (takeovers->has_arrivals || all)
         takeover_answer_waiting(takeovers, all);
+    timer_start(&takeovers->self->timers, &takeovers->waiting_timer,
+                timer_next_second_ms(takeovers->self->now_ms), recheck_deferred, takeovers);
 }
 
 // Returns true if this node should delay sending its takeover requests. It waits so that more jobs fit into
@@ -477,12 +486,15 @@ void takeover_flush(struct takeovers *takeovers)
     }
     takeovers->unsent_count = kept;
     takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_BATCH_MS : 0;
+    timer_stop(&takeovers->self->timers, &takeovers->resume_timer);
+    if (kept)
+        timer_start(&takeovers->self->timers, &takeovers->resume_timer, takeovers->resume_ms, NULL, NULL);
     takeovers->is_urgent = false;
 }
 
 static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *peer)
 {
-    if (!takeover_wait_tick(takeovers, job, peer))
+    if (!takeover_wait_on_silence(takeovers, job, peer))
         return;
     peer->sent = false;
     mark_unsent(takeovers, job);
@@ -522,7 +534,7 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
         owner_enqueue(takeovers->jobs, job);
 }
 
-void takeover_tick_job(struct takeovers *takeovers, struct job *job)
+uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job)
 {
     for (size_t k = 0; job->ownership.role != OWNER_STATE_NONE && k < job->takeover.peer_count; k++)
         if (owes_reply(takeovers, &job->takeover.peers[k]))
@@ -536,6 +548,9 @@ void takeover_tick_job(struct takeovers *takeovers, struct job *job)
         owner_cancel_recheck(job);
         recheck_job(takeovers, job);
     }
+    if (job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms)
+        return 0;
+    return job->ranking.recheck_ms ? job->ranking.recheck_ms : UINT64_MAX;
 }
 
 // --- handling replies ---
@@ -555,7 +570,7 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
         return;
     }
     takeover_drop(takeovers, job);
-    // Try again on the job's next tick, within a second. Ticks differ between nodes, which separates rival
+    // Try again in the next round, within a second. Rounds differ between nodes, which separates rival
     // candidates. After a partition several refusals in a row are common, and the job has no owner meanwhile.
     job->takeover.retry_ms = takeovers->self->now_ms + 1;
 }

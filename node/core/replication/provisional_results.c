@@ -28,17 +28,15 @@ void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct byt
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
     size_t count = replication_find_holders(ledger, &job, 1, holders);
-    CLEANUP(buffer_deinit) struct buffer envelope = {0}, message = {0};
+    CLEANUP(buffer_deinit) struct buffer envelope = {0};
     if (!count)
         return;
     envelope_sign(&ledger->self->signer, kind, body, &envelope);
-    struct bytes item = buffer_view(&envelope);
-    message_list_encode(&item, 1, &message);
     const bool may_dial = !replication_turn_ms(ledger, job); // otherwise the final record is not much later
     for (size_t i = 0; i < count; i++)
         if (fleet_is_counted(ledger->fleet, &holders[i]) &&
             (may_dial || links_is_open(ledger->net, &holders[i])))
-            links_send(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&message));
+            links_send_record(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&envelope));
 }
 
 static void remove_item(struct provisional *provisional, size_t at)
@@ -67,6 +65,27 @@ static void write_item(struct ledger *ledger, size_t at)
     remove_item(&ledger->provisional, at);
 }
 
+static void write_overdue(void *context, struct timeout *timer)
+{
+    struct ledger *ledger = context;
+    for (size_t i = 0; i < ledger->provisional.count;) {
+        const struct provisional_item *item = &ledger->provisional.items[i];
+        if (ledger->self->now_ms >= item->until_ms || fleet_is_offline(ledger->fleet, &item->signer))
+            write_item(ledger, i);
+        else
+            i++;
+    }
+    if (ledger->provisional.count)
+        timer_start_lazy(&ledger->self->timers, timer, ledger->provisional.items[0].until_ms, write_overdue,
+                         ledger);
+}
+
+void provisional_recheck(struct ledger *ledger)
+{
+    timer_start_lazy(&ledger->self->timers, &ledger->provisional.timer,
+                     timer_next_second_ms(ledger->self->now_ms), write_overdue, ledger);
+}
+
 void provisional_add(struct ledger *ledger, const struct event_row *row)
 {
     struct provisional *provisional = &ledger->provisional;
@@ -83,6 +102,7 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
                                       .occurrence = *row_occurrence(row),
                                       .until_ms = ledger->self->now_ms + PROVISIONAL_MS};
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
+    provisional_recheck(ledger);
 }
 
 // Returns true if the record in `row` replaces `item`, a result that is kept only in memory. A record whose
@@ -111,15 +131,4 @@ void provisional_write_job(struct ledger *ledger, const char *job)
             write_item(ledger, i);
         else
             i++;
-}
-
-void provisional_tick(struct ledger *ledger)
-{
-    for (size_t i = 0; i < ledger->provisional.count;) {
-        const struct provisional_item *item = &ledger->provisional.items[i];
-        if (ledger->self->now_ms >= item->until_ms || fleet_is_offline(ledger->fleet, &item->signer))
-            write_item(ledger, i);
-        else
-            i++;
-    }
 }

@@ -24,7 +24,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into the reason
+enum { NOTE_SIZE_MAX = 100 };  // bytes of a pause's note that are copied into the reason
+enum { REST_MS = 300 * 1000 }; // longest time between two looks at a paused job
 
 struct cause { // why a job is suspended
     enum ledger_status status;
@@ -46,6 +47,16 @@ static const struct table_record *first_pause(const struct table_job *row, int64
             first = pause;
     }
     return first;
+}
+
+// Returns when the last of the job's pauses expires, or INT64_MAX if one does not or the job is not paused.
+static int64_t pause_end_ms(const struct job *job)
+{
+    int64_t end_ms = 0;
+    for (const struct table_record *pause = NULL;
+         job->row && job->spec.is_paused && (pause = table_job_next_pause(job->row, pause));)
+        end_ms = MAX_OF(end_ms, pause->until_ms ? pause->until_ms : INT64_MAX);
+    return end_ms ? end_ms : INT64_MAX;
 }
 
 // Copies the pause's note, truncated at a character boundary if necessary.
@@ -122,6 +133,7 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     int64_t first_ms;
     if (!state->compiled)
         return;
+    until_ms = MIN_OF(until_ms, job->suspension->until_ms - 1); // the end is noticed up to a second late
     // Before the first skip record of a suspension, record any unhandled due times from before the suspension
     // as missed. A pause applies to every node, so its due times are not left open. If a node did not know of
     // the pause and ran one, that result outranks the skip record.
@@ -202,6 +214,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
         return;
     if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
         reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+        job->suspension->until_ms = pause_end_ms(job);
         return;
     }
     if (is_same_status) // only the reason has changed, so the suspension keeps its start time
@@ -215,6 +228,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
     *job->suspension = (struct job_suspension){.status = cause.status,
                                                .from_ms = cause.from_ms,
                                                .since_ms = schedule->self->wall_ms,
+                                               .until_ms = pause_end_ms(job),
                                                .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
     reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
     if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
@@ -255,14 +269,21 @@ int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
     return wall_ms + MIN_OF((SUSPENSION_GROWTH - 1) * length_ms, (int64_t)SUSPENSION_LONGEST_MS);
 }
 
-void suspension_tick(struct schedule *schedule, struct job *job)
+uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
 {
-    if (!job->row || !suspension_may_settle(schedule, job))
-        return;
+    const int64_t wall_ms = schedule->self->wall_ms;
+    if (!job->row || !job->suspension)
+        return UINT64_MAX;
+    // Other suspensions, and the end of a pause, need the job's other modules every second.
+    const bool may_rest = job->spec.is_paused && job->suspension->until_ms > wall_ms + 2 * REST_MS;
+    const uint64_t next_ms = may_rest ? schedule->self->now_ms + REST_MS : 0;
+    if (!suspension_may_settle(schedule, job))
+        return next_ms;
     if (job->ownership.role == OWNER_STATE_OWNER)
         close_pending(schedule, job);
-    if (schedule->self->wall_ms < job->suspension->write_ms)
-        return;
-    job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
-    suspension_flush(schedule, job);
+    if (wall_ms >= job->suspension->write_ms) {
+        job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, wall_ms);
+        suspension_flush(schedule, job);
+    }
+    return MIN_OF(next_ms, schedule->self->now_ms + (uint64_t)(job->suspension->write_ms - wall_ms));
 }

@@ -138,6 +138,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
     *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
+    link_monitor_review_soon(net);
     return link;
 }
 
@@ -286,6 +287,14 @@ bool links_send(struct net *net, const struct node_id *node, enum message_type t
         return false;
     stall_on_sent(net->fleet, type);
     return send(net, node, type, body, false);
+}
+
+bool links_send_record(struct net *net, const struct node_id *node, enum message_type type,
+                       struct bytes envelope)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_list_encode(&envelope, 1, &body);
+    return links_send(net, node, type, buffer_view(&body));
 }
 
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)

@@ -7,6 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/query/peer_reply_gathering.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/triggers/triggers.h"
@@ -82,6 +83,9 @@ static void connect(struct support_core *core)
     triggers_init(&core->schedule);
     connect_upper(core);
     reconciler_init(&core->api);
+    core->answers.on_continue = api_continue_request;
+    core->answers.check_peers = peer_reply_check;
+    core->answers.context = &core->api;
 }
 
 static void add_to_directory(struct support_core *core, struct support_envelope record)
@@ -160,6 +164,7 @@ void support_core_deinit(struct support_core *core)
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
+    timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
     takeovers_deinit(&core->takeovers);
@@ -174,7 +179,6 @@ void support_core_deinit(struct support_core *core)
     coalesce_deinit(&core->runs.held);
     runs_deinit(&core->runs);
     orphans_deinit(&core->schedule.orphans);
-    poison_guard_deinit(&core->schedule.poison);
     remote_dispatch_deinit(&core->schedule.remote);
     permits_deinit(&core->permits);
     answers_deinit(&core->answers);
