@@ -81,8 +81,7 @@ bool outcomes_is_outage(const char *reason);
 // removed `--spread all`. The signer must be in the directory.
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row);
 // Forgets this node's last success, which says nothing about the other nodes' tasks. Called when an edit
-// removes
-// `--spread all`.
+// removes `--spread all`.
 void outcomes_end_per_node(struct job *job);
 // Returns the outcomes of a node's tasks, or NULL if none is known.
 const struct job_node_outcomes *outcomes_find_node(const struct job *job, const struct node_id *node);

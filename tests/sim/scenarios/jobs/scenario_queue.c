@@ -3,6 +3,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
+#include "node/core/job/job_outcomes.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -134,7 +135,7 @@ static void frozen_time_is_reported_and_is_not_run_time(void **state)
     struct sim *sim = begin_frozen();
     assert_ends(sim, LEDGER_OK);
     assert_string_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").text, "frozen for 25s");
-    assert_in_range(jobs_find(&sim->nodes[0]->core->jobs, "main/long")->outcomes.estimate.mean_ms, 59990,
+    assert_in_range(outcomes_of(jobs_find(&sim->nodes[0]->core->jobs, "main/long"))->estimate.mean_ms, 59990,
                     60010);
     scenario_end(sim);
 }
