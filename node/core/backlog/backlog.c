@@ -1,5 +1,6 @@
 #include "node/core/backlog/backlog.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
@@ -126,17 +127,28 @@ static void store(struct backlogs *backlogs, struct backlog_item *item)
     item->is_stored = true;
 }
 
+// Returns true if the row's run may have left memory, or be older than what this process has loaded. The runs
+// of events and requests that are still valid are always loaded.
+static bool may_be_on_disk_only(const struct self *self, const struct job *job, const struct backlog_row *row)
+{
+    const int64_t at_ms = stamp_wall_ms(row->stamp), up_ms = (int64_t)(self->now_ms - self->booted_ms);
+    if (row->kind == BACKLOG_UPSTREAM && at_ms < self->wall_ms - up_ms - CLOCK_LOADED_MS)
+        return true;
+    return row->kind != BACKLOG_REQUEST && finished_may_lack(job->attempts.finished, at_ms);
+}
+
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
 {
     assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
     if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
         return;
+    // A row that the pause skips gets its own lane, so that it does not wait behind those that the pause
+    // holds
     if (job->spec.is_paused && !jobs_pause_holds(job, stamp_wall_ms(row.stamp)))
-        row.origin =
-            ~row.origin; // it is to be skipped, so it must not wait behind the rows that the pause holds
+        row.origin = ~row.origin;
     row.incarnation = job->incarnation;
     row.last_ms = MAX_OF(row.last_ms, row.expires_ms);
-    if (row.kind != BACKLOG_REQUEST && finished_may_lack(job->attempts.finished, stamp_wall_ms(row.stamp))) {
+    if (may_be_on_disk_only(backlogs->jobs->self, job, &row)) {
         // Only the store knows whether it has run, and then does not add the row
         CLEANUP(buffer_deinit) struct buffer encoded = {0};
         backlog_row_encode(job->name, &row, &encoded);

@@ -170,8 +170,8 @@ static enum reason_code why_waiting(const struct pass *pass, const struct backlo
         return REASON_WAITS_FOR_NODE; // the guard would skip the whole backlog
     if (pass->schedule->self->wall_ms < row->not_before_ms)
         return REASON_WAITS_FOR_TIME;
-    if (pass->job->spec.is_paused &&
-        pass->job->suspension) // a cause from before the pause waits for its end; decide() skips a later one
+    // A cause from before the pause waits for its end. decide() records a later one as skipped.
+    if (pass->job->spec.is_paused && pass->job->suspension)
         return jobs_pause_holds(pass->job, stamp_wall_ms(row->stamp)) ? REASON_WAITS_FOR_TURN : REASON_NONE;
     if (!pass->lane->budget)
         return REASON_WAITS_FOR_RATE;

@@ -118,7 +118,8 @@ static void on_answer(void *context, struct answer *answer)
         MAX_OF(queue->rest_ms, api->self->now_ms + answer->history.count / REST_ROW_COUNT * REST_MS);
     if (queue->first)
         plan_queries(api, 0);
-    if (!may_reconcile(api) ||
+    const bool has_read_failed = answer->local && answer->unreachable_count;
+    if (!may_reconcile(api) || has_read_failed ||
         (!is_complete(api, inquiry, answer) && inquiry->miss_count < rule->patience_count)) {
         inquiry->state = INQUIRY_RESTING;
         inquiry_wake(api->self, inquiry, backoff_after_ms(&UNANSWERED, inquiry->miss_count++));

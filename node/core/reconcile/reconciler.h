@@ -10,6 +10,7 @@
 //   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
 //     retired_causes.c      an edit overtook it
 //     retired_joins.c       an edit ended the join that waited for it
+//     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all of the job's nodes were offline
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain

@@ -182,22 +182,39 @@ static void open_search(const struct collection *of, enum inquiry_kind kind)
     of->item->needs_end = true;
 }
 
-// Adds the keys that a join waited for, unless the job's present schedule has the same join and so takes them
-// over.
-static void collect_open_keys(const struct collection *of)
+// Returns the trigger's join, unless the job's present schedule has the same one and so takes its keys over.
+static struct join *find_ended_join(const struct collection *of)
 {
+    if (of->trigger->kind != DEFINITION_AFTER || !of->trigger->all)
+        return NULL;
     struct trigger_sources *sources = of->ingest->sources;
     const struct job *job = jobs_find(of->ingest->jobs, of->item->job);
     const uint64_t id = joins_id(sources, of->former, of->index);
     if (job && job->row && of->index < job->trigger_count && joins_id(sources, job, of->index) == id)
+        return NULL;
+    return stored_joins_get(sources, id);
+}
+
+void retired_causes_release(struct ingest *ingest, const struct retired_view *view)
+{
+    for (uint16_t i = 0; view->item->is_collected && i < view->item->trigger_count; i++) {
+        const struct collection of = collection_of(ingest, view, i);
+        struct join *join = find_ended_join(&of);
+        if (join)
+            stored_joins_clear(ingest->sources, join);
+    }
+}
+
+static void collect_open_keys(const struct collection *of)
+{
+    const struct join *join = find_ended_join(of);
+    if (!join)
         return;
-    struct join *join = stored_joins_get(sources, id);
     for (size_t i = 0; i < join->count; i++)
         if (join->keys[i].is_own && joins_is_open(&join->keys[i], of->trigger))
             add_cause(of, &join->keys[i].cause,
                       (struct inquiry_cause){.root = join->keys[i].key.root, .at_ms = of->item->until_ms},
                       false);
-    stored_joins_clear(sources, join);
     open_search(of, INQUIRY_ENDED_JOIN);
 }
 
@@ -254,7 +271,7 @@ bool retired_causes_collect(struct ingest *ingest, const struct retired_view *vi
         if (item->has_upstream && !item->is_collected && (item->was_missed || awaits_own_task(&of)) &&
             has_lost_tasks(&of))
             open_search(&of, INQUIRY_LOST_TASKS);
-        if (of.trigger->kind == DEFINITION_AFTER && of.trigger->all && !item->is_collected)
+        if (!item->is_collected)
             collect_open_keys(&of);
         if (of.trigger->kind == DEFINITION_EVENT)
             collect_events(&of);

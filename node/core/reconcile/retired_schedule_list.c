@@ -19,14 +19,13 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/arena.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define DAY_MS (24 * 3600 * 1000LL)
 
 void retired_deinit(struct retired_schedules *retired)
 {

@@ -22,13 +22,12 @@
 #include "node/core/state/time_zones.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/arena.h"
+#include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
 #include <string.h>
-
-#define DAY_MS (24 * 3600 * 1000LL)
 
 // --- choosing the responsible node ---
 
@@ -504,6 +503,7 @@ static enum inquiry_next_step finish(struct api *api, const struct retired_view 
     for (size_t i = 0; item->needs_end && i < item->trigger_count; i++)
         write_end(api->ingest, view, i);
     item->needs_end = false;
+    retired_causes_release(api->ingest, view);
     if (!has_causes)
         retired_remove(&api->ingest->retired, item);
     return has_causes ? INQUIRY_WAIT : INQUIRY_SETTLED;

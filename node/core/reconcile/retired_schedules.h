@@ -23,8 +23,8 @@
 // Triggers without due times are covered by retired_causes.c and retired_joins.c.
 //
 // No run of a retired schedule is ever started; the runner would refuse it.
-#ifndef NODE_CORE_INGEST_RETIRED_SCHEDULES_H
-#define NODE_CORE_INGEST_RETIRED_SCHEDULES_H
+#ifndef NODE_CORE_RECONCILE_RETIRED_SCHEDULES_H
+#define NODE_CORE_RECONCILE_RETIRED_SCHEDULES_H
 
 #include "node/core/job/jobs.h"
 #include "node/core/state/inquiries.h"
@@ -120,6 +120,8 @@ bool retired_may_close(struct ingest *ingest, const struct retired_view *view, i
 // Opens the inquiries about the schedule's causes, to begin after `delay_ms` unless that is UINT64_MAX.
 // Returns false if its triggers have no causes.
 bool retired_causes_collect(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms);
+// Deletes the saved keys of the schedule's joins. Call once each has its record.
+void retired_causes_release(struct ingest *ingest, const struct retired_view *view);
 // Opens the inquiry about one cause, of which only the root and the times are given.
 void retired_causes_add(struct ingest *ingest, const struct retired_view *view,
                         const struct attempts_key *key, struct inquiry_cause cause);

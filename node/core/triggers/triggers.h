@@ -8,10 +8,13 @@
 // (scheduler/failover_recovery.h), it is retried, and the ledger records its outcome.
 //
 // To add a kind of trigger:
-// 1. Define its cause in a module of triggers/sources, in a way that the runner can verify.
-// 2. Call backlog_add() when a cause arises, and from triggers_list() for the causes that are still valid.
-// 3. Add an enum backlog_kind, and its struct backlog_source in triggers_init().
-// 4. In sources/run_cause.c, describe the cause for the runner and for users.
+// 1. Give it an enum definition_trigger_kind (proto/record/job_definition.h) and a job key
+// (node/cli/jobfile).
+// 2. Define its cause in a module of triggers/sources, and have the runner verify it (node/runner/rules).
+// 3. Call backlog_add() when a cause arises, and from triggers_list() for the causes that are still valid.
+// 4. Add an enum backlog_kind, and its struct backlog_source in triggers_init().
+// 5. In sources/run_cause.c, describe the cause for the runner and for users.
+// 6. If every node knows the causes, list those that an edit overtakes in reconcile/retired_causes.c.
 //
 // Alerts and fill-in runs bypass the backlog. They follow from a present state, so nothing waits if they are
 // late.

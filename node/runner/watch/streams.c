@@ -178,7 +178,7 @@ void streams_advance(struct streams *streams, uint64_t now_ms)
             item->open_count >= STREAMS_OPEN_COUNT_MAX)
             continue;
         const uint64_t cost_us =
-            HOUR_MS / item->rate * 1000ULL; // may exceed the burst, so one line more fits
+            (uint64_t)HOUR_MS / item->rate * 1000; // may exceed the burst, so one line more fits
         if (!rate_limiter_consume(&item->limiter, now_ms,
                                   (struct rate){cost_us, BURST_MS * 1000ULL + cost_us - 1})) {
             item->is_rate_limited = true;

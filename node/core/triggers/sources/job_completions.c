@@ -203,6 +203,13 @@ static struct attempts_key key_after(const struct trigger_sources *sources,
     return key;
 }
 
+bool completions_is_needed_by(const struct trigger_sources *sources, const struct job *job,
+                              const struct attempts_key *run)
+{
+    const struct attempts_row *row = attempts_find(&job->attempts, run);
+    return row && run_task_of_attempts(jobs_definition(sources->jobs, job), row).status == LEDGER_OPEN;
+}
+
 // Returns true if a run that the item has triggered is claimed and may still need it for a start.
 static bool has_open_run(const struct trigger_sources *sources, const struct completions_item *item)
 {
@@ -212,9 +219,7 @@ static bool has_open_run(const struct trigger_sources *sources, const struct com
                                                               ? &store->downstreams[i]
                                                               : &store->replaced[i - store->downstream_count];
         const struct attempts_key key = key_after(sources, downstream, item);
-        const struct attempts_row *due = attempts_find(&downstream->job->attempts, &key);
-        if (due &&
-            run_task_of_attempts(jobs_definition(sources->jobs, downstream->job), due).status == LEDGER_OPEN)
+        if (completions_is_needed_by(sources, downstream->job, &key))
             return true;
     }
     return false;

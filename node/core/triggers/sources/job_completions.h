@@ -28,6 +28,7 @@
 #include "proto/record/ledger_records.h"
 
 struct trigger_sources;
+struct attempts_key;
 struct event_row;
 
 enum {
@@ -164,6 +165,9 @@ uint32_t completions_read_proof(struct reader *reader, struct event_row *ret_row
 void completions_recall(struct trigger_sources *sources, const struct event_row *row);
 // Adds the items of such a proof again if they have been evicted. They trigger nothing.
 void completions_restore(struct trigger_sources *sources, struct bytes proof);
+// Returns true if the run is claimed, and may still need its upstream results for a start.
+bool completions_is_needed_by(const struct trigger_sources *sources, const struct job *job,
+                              const struct attempts_key *run);
 // Returns true if the job depends on itself, through other jobs.
 bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job);
 

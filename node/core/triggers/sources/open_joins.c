@@ -7,6 +7,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/low_water_mark.h"
 #include "node/core/membership/fleet_membership.h"
@@ -37,6 +38,7 @@ struct pass { // one look at one join
     struct job *job;
     struct upstream_trigger of;
     struct join *join;
+    struct buffer *restored; // collects the proofs that unfinished runs need
 };
 
 // --- collecting results by key ---
@@ -80,6 +82,11 @@ static bool is_unsaved(const struct join_key *key)
     return false;
 }
 
+static bool needs_proofs(const struct join_key *key)
+{
+    return key->needs_offer || key->proof_state == JOIN_PROOF_WANTED;
+}
+
 // The run gets the results that were the latest when the key became complete.
 static void add_result(const struct pass *pass, const struct completions_item *item, size_t upstream,
                        bool is_per_node)
@@ -91,6 +98,7 @@ static void add_result(const struct pass *pass, const struct completions_item *i
     struct join_key *key = stored_joins_add(pass->join, &fields, pass->of.trigger->job_count);
     struct join_part *part = &key->parts[upstream];
     const bool was_due = is_due(key, &pass->of);
+    pass->join->has_work = true;
     key->is_scheduled |=
         item->occurrence.trigger != OCCURRENCE_RUN_REQUEST && key->opened_ms > pass->of.since_ms;
     if (was_due ? ended_ms < part->first_ms && ended_ms > pass->of.since_ms : ended_ms > part->last_ms) {
@@ -316,6 +324,23 @@ static void enforce_limits(const struct pass *pass)
     }
 }
 
+bool joins_may_have_run(const struct trigger_sources *sources, const struct job *job,
+                        const struct join_key *key)
+{
+    const int64_t at_ms = stored_joins_time_ms(key);
+    return !key->is_own && !key->is_scheduled && at_ms > stamp_wall_ms(job->spec.since) &&
+           low_water_covers(sources->jobs, job, at_ms);
+}
+
+// Returns true if the key may have had its outcome, although the disk has no record under its cause: the
+// record was pruned, or the key was counted in a blackout's record before this process started.
+static bool may_be_settled(const struct pass *pass, const struct join_key *key)
+{
+    return low_water_covers(pass->sources->jobs, pass->job, key->opened_ms) ||
+           joins_may_have_run(pass->sources, pass->job, key) ||
+           (!key->arrived_ms && blackout_reason(pass->job, pass->of.index, key->opened_ms));
+}
+
 // Notes whether the key has run or is this node's to keep, and saves it. Returns true if it must stay.
 static bool review_key(const struct pass *pass, struct join_key *key, bool is_crowded)
 {
@@ -327,20 +352,22 @@ static bool review_key(const struct pass *pass, struct join_key *key, bool is_cr
     const bool is_open = joins_is_open(key, pass->of.trigger),
                is_recent = sources->self->now_ms < key->changed_ms + SAVE_MS;
     const bool is_pending = key->state <= JOIN_WAITING && is_due(key, &pass->of);
+    const bool is_running = is_replica(pass->job) && completions_is_needed_by(sources, pass->job, &run);
     bool is_saved = false;
+    key->proof_state = is_running ? MAX_OF(key->proof_state, JOIN_PROOF_WANTED) : JOIN_PROOF_UNUSED;
     if (!key->is_own && is_open && key->state == JOIN_WAITING && is_replica(pass->job))
-        key->is_own = !low_water_covers(sources->jobs, pass->job, key->opened_ms) && !is_foreign(pass, key) &&
+        key->is_own = !may_be_settled(pass, key) && !is_foreign(pass, key) &&
                       joins_is_own_key(sources, &pass->of, &key->key, key->opened_ms, first_missing(key));
     for (size_t i = 0; i < key->part_count; i++) {
         is_saved |= key->parts[i].saved_bytes != 0;
-        if (!key->parts[i].is_unsaved && !key->query && !is_pending && !key->needs_offer)
+        if (!key->parts[i].is_unsaved && !key->query && !is_pending && !needs_proofs(key))
             buffer_deinit(&key->parts[i].proof);
     }
-    if ((is_saved || (key->is_own && is_open)) && (!is_recent || is_crowded) &&
+    if ((is_saved || is_running || (key->is_own && is_open)) && (!is_recent || is_crowded) &&
         sources->self->storage == EVENT_STORAGE_OK)
         stored_joins_save(sources, pass->join, key);
     if (key->state == JOIN_DONE)
-        return is_saved && is_recent; // until its claim or its row in the backlog is on disk
+        return is_running || (is_saved && is_recent); // a claim or a row in the backlog is on disk by then
     return key->state == JOIN_UNCHECKED || (is_open && key->is_own) || (is_pending && is_replica(pass->job));
 }
 
@@ -356,8 +383,9 @@ static void review(const struct pass *pass)
     for (size_t i = join->count, newer_count = 0; i-- > 0; newer_count++) {
         struct join_key *key = &join->keys[i];
         const bool must_stay = review_key(pass, key, newer_count >= JOINS_OPEN_MIN);
-        key->needs_offer |= holders != join->offered &&
-                            (newer_count < JOINS_NEWEST_COUNT || (key->is_own && key->state != JOIN_DONE));
+        key->needs_offer |=
+            holders != join->offered && (newer_count < JOINS_NEWEST_COUNT || key->proof_state ||
+                                         (key->is_own && key->state != JOIN_DONE));
         if (!must_stay &&
             (key->state == JOIN_DONE ? ++closed_count > JOINS_NEWEST_COUNT : ++spare_count > JOINS_OPEN_MIN))
             stored_joins_remove(pass->sources, join, i);
@@ -396,7 +424,7 @@ static bool advance_key(const struct pass *pass, struct join_key *key, joins_lis
     size_t last = 0;
     if (key->state == JOIN_UNCHECKED)
         return false;
-    for (size_t i = 0; (is_listed || key->needs_offer) && i < key->part_count; i++) {
+    for (size_t i = 0; (is_listed || needs_proofs(key)) && i < key->part_count; i++) {
         if (has_part(key, i) && !key->parts[i].proof.size)
             return false;
         last = key->parts[i].last_ms > key->parts[last].last_ms ? i : last;
@@ -404,6 +432,9 @@ static bool advance_key(const struct pass *pass, struct join_key *key, joins_lis
     for (size_t i = 0; key->needs_offer && i < key->part_count; i++)
         if (key->parts[i].is_shared)
             completions_hand_over(pass->sources, pass->job, buffer_view(&key->parts[i].proof));
+    for (size_t i = 0; key->proof_state == JOIN_PROOF_WANTED && i < key->part_count; i++)
+        buffer_add(pass->restored, key->parts[i].proof.data, key->parts[i].proof.size);
+    key->proof_state = key->proof_state ? JOIN_PROOF_RESTORED : JOIN_PROOF_UNUSED;
     key->needs_offer = false;
     if (is_listed)
         set_state(pass->sources, key, list(context, pass->job, pass->of.index, key, last));
@@ -419,7 +450,8 @@ void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t tr
         join->review_ms = MIN_OF(join->review_ms, now_ms + 500);
     if (!join->has_work && now_ms < join->review_ms && join->could_list == (list != NULL))
         return;
-    const struct pass pass = {sources, job, completions_trigger(sources, job, trigger), join};
+    CLEANUP(buffer_deinit) struct buffer restored = {0};
+    const struct pass pass = {sources, job, completions_trigger(sources, job, trigger), join, &restored};
     if (!join->recall_query)
         recall(&pass);
     if (!join->is_recalled)
@@ -432,6 +464,7 @@ void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t tr
         if (!join->keys[i].query && !advance_key(&pass, &join->keys[i], list, context) &&
             join->query_count < QUERY_COUNT_MAX)
             stored_joins_read(sources, join, &join->keys[i]);
+    completions_restore(sources, buffer_view(&restored)); // last, because it may move the keys
 }
 
 static struct join_key *find_reader(const struct join *join, uint64_t query)

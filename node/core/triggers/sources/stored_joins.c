@@ -135,7 +135,6 @@ struct join_key *stored_joins_add(struct join *join, const struct join_key *fiel
         key->parts = base_resize(key->parts, part_count, sizeof *key->parts);
     while (key->part_count < part_count)
         key->parts[key->part_count++] = (struct join_part){0};
-    join->has_work = true;
     return key;
 }
 

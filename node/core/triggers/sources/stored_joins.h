@@ -43,6 +43,8 @@ struct join_key {
     bool is_own;       // this node answers for the key: it is saved, and gets a record if it is given up
     bool is_scheduled; // a schedule or an event has opened it, after the join was defined
     bool needs_offer;
+    // Its unfinished run needs the results among the completions, for a retry or a failover
+    enum { JOIN_PROOF_UNUSED, JOIN_PROOF_WANTED, JOIN_PROOF_RESTORED } proof_state;
 };
 
 struct join {
