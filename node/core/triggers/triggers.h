@@ -8,9 +8,9 @@
 // (scheduler/failover_recovery.h), it is retried, and the ledger records its outcome.
 //
 // To add a kind of trigger:
-// 1. Give it an enum definition_trigger_kind (proto/record/job_definition.h) and a job key
+// 1. Give it an enum definition_trigger_kind (proto/record/definition.h) and a job key
 // (node/cli/jobfile).
-// 2. Define its cause in a module of triggers/sources, and have the runner verify it (node/runner/rules).
+// 2. Define its cause in a module of triggers/sources, and have the runner verify it (node/runner/authorize).
 // 3. Call backlog_add() when a cause arises, and from triggers_list() for the causes that are still valid.
 // 4. Add an enum backlog_kind, and its struct backlog_source in triggers_init().
 // 5. In sources/run_cause.c, describe the cause for the runner and for users.

@@ -93,12 +93,14 @@ static void add_result(const struct pass *pass, const struct completions_item *i
 {
     const struct self *self = pass->sources->self;
     const int64_t ended_ms = MAX_OF(item->result.ended_ms, 1);
-    struct join_key fields = {.key = upstream_key_of(&pass->of, &item->result), .opened_ms = ended_ms};
+    struct join_key fields = {
+        .key = upstream_key_of(&pass->of, &item->result), .opened_ms = ended_ms, .is_backfilled = true};
     fields.cause = upstream_join_cause(&pass->of, &fields.key);
     struct join_key *key = stored_joins_add(pass->join, &fields, pass->of.trigger->job_count);
     struct join_part *part = &key->parts[upstream];
     const bool was_due = is_due(key, &pass->of);
     pass->join->has_work = true;
+    key->is_backfilled &= item->occurrence.due_ms && !hash_is_zero(&item->occurrence.cause);
     key->is_scheduled |=
         item->occurrence.trigger != OCCURRENCE_RUN_REQUEST && key->opened_ms > pass->of.since_ms;
     if (was_due ? ended_ms < part->first_ms && ended_ms > pass->of.since_ms : ended_ms > part->last_ms) {
@@ -328,7 +330,7 @@ bool joins_may_have_run(const struct trigger_sources *sources, const struct job 
                         const struct join_key *key)
 {
     const int64_t at_ms = stored_joins_time_ms(key);
-    return !key->is_own && !key->is_scheduled && at_ms > stamp_wall_ms(job->spec.since) &&
+    return !key->is_own && key->is_backfilled && at_ms > stamp_wall_ms(job->spec.since) &&
            low_water_covers(sources->jobs, job, at_ms);
 }
 

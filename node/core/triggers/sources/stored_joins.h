@@ -40,8 +40,9 @@ struct join_key {
     uint64_t changed_ms; // monotonic time of the first unsaved change, or of the last change of state
     uint64_t query;      // the disk query in progress, or 0
     enum join_state state;
-    bool is_own;       // this node answers for the key: it is saved, and gets a record if it is given up
-    bool is_scheduled; // a schedule or an event has opened it, after the join was defined
+    bool is_own;        // this node answers for the key: it is saved, and gets a record if it is given up
+    bool is_scheduled;  // a schedule or an event has opened it, after the join was defined
+    bool is_backfilled; // all of its results come from backfills
     bool needs_offer;
     // Its unfinished run needs the results among the completions, for a retry or a failover
     enum { JOIN_PROOF_UNUSED, JOIN_PROOF_WANTED, JOIN_PROOF_RESTORED } proof_state;
