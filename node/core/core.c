@@ -503,7 +503,7 @@ static void tick(struct core *core)
         core->has_jobs_due = schedule_run_due(&core->schedule);
     voter_tick(&core->voter);
     vote_wait_take_own(&core->schedule);
-    webhooks_tick(&core->sources);
+    webhooks_refresh(&core->sources);
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
     housekeeping_tick(core);

@@ -39,8 +39,12 @@ static struct member_events_node *get_node(struct member_events *events, const s
 
 void member_events_ready(struct trigger_sources *sources)
 {
-    for (const struct directory_node *node = NULL; (node = directory_next(&sources->self->directory, node));)
+    for (const struct directory_node *node = NULL;
+         (node = directory_next(&sources->self->directory, node));) {
         (void)get_node(&sources->member_events, &node->id, MEMBER_EVENTS_UNKNOWN);
+        // Gossip may have reported the node while this one was starting
+        member_events_on_change(sources, &node->id);
+    }
 }
 
 // Drops the changes before the newest MEMBER_EVENTS_COUNT_MAX, unless an unfinished run needs them.
@@ -180,15 +184,6 @@ void member_events_on_change(struct trigger_sources *sources, const struct node_
         mark_in(sources, node, member);
     else if (!members_is_live(member) && node->state != MEMBER_EVENTS_OUT)
         mark_out(sources, node, member);
-}
-
-void member_events_tick(struct trigger_sources *sources)
-{
-    struct member_events *events = &sources->member_events;
-    // Record the current state of the nodes that gossip reported while this node was still starting.
-    for (size_t i = 0; i < events->node_count; i++)
-        if (events->nodes[i].state == MEMBER_EVENTS_UNKNOWN)
-            member_events_on_change(sources, &events->nodes[i].id);
 }
 
 const struct member_events_change *member_events_find(const struct trigger_sources *sources,

@@ -68,7 +68,6 @@ void member_events_deinit(struct member_events *events);
 void member_events_ready(struct trigger_sources *sources);
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
-void member_events_tick(struct trigger_sources *sources); // drops old events; call once per second
 
 // Makes a change from the Unix time `at_ms` known that a claim or a row of the backlog has kept. Does nothing
 // unless `record` is the change that `cause` identifies.

@@ -104,6 +104,22 @@ static bool log_refusals(struct trigger_sources *sources, struct webhook *webhoo
     return has_more;
 }
 
+static timer_callback log_all;
+
+static void log_when_due(struct trigger_sources *sources, struct webhook *webhook)
+{
+    if (log_refusals(sources, webhook, false))
+        timer_start_lazy(&sources->self->timers, &sources->webhooks.log_timer,
+                         sources->self->now_ms + LOG_INTERVAL_MS_MIN, log_all, sources);
+}
+
+static void log_all(void *sources, struct timeout *timer)
+{
+    struct webhooks *webhooks = CONTAINER_OF(timer, struct webhooks, log_timer);
+    for (size_t i = 0; i < webhooks->count; i++)
+        log_when_due(sources, &webhooks->items[i]);
+}
+
 void webhooks_count(struct trigger_sources *sources, const char *job, enum webhook_outcome outcome,
                     uint64_t count)
 {
@@ -118,8 +134,7 @@ void webhooks_count(struct trigger_sources *sources, const char *job, enum webho
     each->last_ms = sources->self->wall_ms;
     each->count += count;
     each->unlogged_count += count;
-    if (log_refusals(sources, webhook, false) && !sources->webhooks.log_ms)
-        sources->webhooks.log_ms = sources->self->now_ms + LOG_INTERVAL_MS_MIN;
+    log_when_due(sources, webhook);
 }
 
 static void set_state(struct trigger_sources *sources, struct webhook *webhook, struct reason state)
@@ -237,7 +252,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
 {
     struct webhooks *old = &sources->webhooks;
     struct webhooks list = {
-        .generation = old->generation + 1, .trust_generation = trust_generation, .log_ms = old->log_ms};
+        .generation = old->generation + 1, .trust_generation = trust_generation, .log_timer = old->log_timer};
     JOBS_FOR_EACH (i, sources->jobs) {
         const struct job *job = sources->jobs->items[i];
         if (!job->row || !job->spec.has_webhook)
@@ -251,7 +266,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
     *old = list;
 }
 
-void webhooks_tick(struct trigger_sources *sources)
+void webhooks_refresh(struct trigger_sources *sources)
 {
     struct webhooks *webhooks = &sources->webhooks;
     const struct self *self = sources->self;
@@ -259,12 +274,6 @@ void webhooks_tick(struct trigger_sources *sources)
     if (self->is_loaded &&
         (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
         rebuild(sources, trust_generation);
-    if (!webhooks->log_ms || self->now_ms < webhooks->log_ms)
-        return;
-    webhooks->log_ms = 0;
-    for (size_t i = 0; i < webhooks->count; i++)
-        if (log_refusals(sources, &webhooks->items[i], false))
-            webhooks->log_ms = self->now_ms + LOG_INTERVAL_MS_MIN;
 }
 
 // --- deliveries ---

@@ -10,6 +10,7 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
 #define NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
 
@@ -85,15 +86,15 @@ struct webhooks {
     size_t count, capacity;
     uint64_t generation;       // incremented when the endpoints may have changed
     uint64_t trust_generation; // of the directory and the authority log when `items` was built
-    uint64_t log_ms;           // monotonic time at which refusals are logged next, or 0 if none waits
+    struct timeout log_timer;  // runs while refusals wait to be logged
     bool is_stale;
     bool is_used; // some job has a webhook, on any node
 };
 
 void webhooks_deinit(struct webhooks *webhooks);
 void webhooks_on_job(struct webhooks *webhooks, const struct job *job); // call before and after a job changes
-// Updates the endpoints and logs refusals. Call after every event.
-void webhooks_tick(struct trigger_sources *sources);
+// Rebuilds the endpoints if a job or a permission has changed. Call after every event.
+void webhooks_refresh(struct trigger_sources *sources);
 
 // Decides on a delivery. For WEBHOOK_ACCEPTED, the caller stamps and signs `ret_event`, which borrows the
 // report's data.

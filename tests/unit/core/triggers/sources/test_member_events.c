@@ -120,7 +120,6 @@ static void members_seen_early_are_tracked_once_ready(void **state)
     assert_int_equal(core->sources.member_events.node_count, 0);
     core->self.is_ready = true;
     member_events_ready(&core->sources);
-    member_events_tick(&core->sources);
     support_core_lose(core, &other);
     member_events_on_change(&core->sources, &other);
     assert_change(0, &other, DEFINITION_MEMBER_LEAVE, 1);
