@@ -253,6 +253,10 @@ static void close_pending(struct schedule *schedule, struct job *job)
         struct jobs_pending pending = job->pending.items[i];
         bool is_over = job->suspension->status != LEDGER_BLOCKED &&
                        pending.start_ms <= schedule->self->wall_ms && !jobs_is_held(job, &pending);
+        if (pending.entry && jobs_is_held(job, &pending)) { // it now waits for the resume, not for a slot
+            jobs_leave_queue(schedule->jobs, job, &pending);
+            pending.cause = FRAME_QUEUED;
+        }
         if (!is_over) {
             job->pending.items[kept++] = pending;
             continue;

@@ -29,7 +29,8 @@ class Queues(fleet_case.FleetCase):
         gate = self.fleet.path(job)
         self.one.add(job, *NEVER, "--node", node, *options, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.1; done")
         self.one.run("run", job)
-        fleet.wait_until(lambda: self.turn(job), 30, f"{job} is in a queue")
+        fleet.wait_until(lambda: (run := self.turn(job)) and run["waits_for_code"] != "waits_for_records", 30,
+                         f"{job} is in a run queue")
 
     def release(self, job):
         open(self.fleet.path(job), "w", encoding="utf-8").close()

@@ -174,7 +174,8 @@ class FilesNotLost(fleet_case.FleetCase):
         self.wait_open_run()
         self.write("b")
         self.one.run("pause", "ingest")
-        self.wait_idle()
+        fleet.wait_until(lambda: any(run["waits_for_code"] == "waits_for_resume" for run in self.one.ask("queue")["items"][0]["runs"]),
+                         30, "the pause holds the run")
         self.one.run("resume", "ingest")
         self.wait_open_run()
         fleet.wait_until(lambda: any(row["waited_ms"] > 1500 and not row["outcome"] for row in self.one.runs("ingest")), 30,
