@@ -92,6 +92,8 @@ katydid_test(sim.bursts_late_cancel NICE PROGRAM sim_seeds --bursts --seed 1398 
 katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)
 # An owner's clock is set back during a pre-vote. The node loses the job, and is then sent a retry.
 katydid_test(sim.voting_clock_set_back NICE PROGRAM sim_seeds --at-most-once --seed 275 --count 1)
+# Claimed due times pile up during a partition, and the job catches up on all of them.
+katydid_test(sim.voting_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 7008 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

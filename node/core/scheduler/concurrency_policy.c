@@ -79,7 +79,7 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     const bool can_shrink = calendar && (int64_t)outcomes_of(job)->estimate.mean_ms <
                                             due_period_ms(calendar, pending->key.due_ms);
     // Due times pile up after their claim too, for example while the clock is being checked
-    const bool is_piled_up = can_shrink && schedule->self->wall_ms - pending->start_ms >=
+    const bool is_piled_up = can_shrink && schedule->self->wall_ms - pending->key.due_ms >=
                                                due_period_ms(calendar, pending->key.due_ms);
     if (runs_all && can_shrink && (is_piled_up || has_waiting || has_delayed_run(schedule, job)))
         return true;

@@ -379,8 +379,12 @@ static void admit_pending(struct schedule *schedule, struct job *job)
     const bool may_be_poison = count && poison_guard_suspects(schedule, job);
     for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        if (advance_pending(schedule, job, &pending, may_be_poison))
-            job->pending.items[kept++] = pending;
+        if (!advance_pending(schedule, job, &pending, may_be_poison))
+            continue;
+        size_t at = kept++; // a postponed attempt moves back
+        for (; at && job->pending.items[at - 1].start_ms > pending.start_ms; at--)
+            job->pending.items[at] = job->pending.items[at - 1];
+        job->pending.items[at] = pending;
     }
     job->pending.count = kept;
     if (!kept)
