@@ -32,6 +32,7 @@ enum effect_write_kind {
     EFFECT_WRITE_META, // set a metadata key; an empty value deletes it
     // Deletes a job's finished history older than before_ms or beyond keep_runs. Unless after_ms is 0, no
     // limit deletes the failed or triggered runs from then on, because waiting work depends on them.
+    // The same holds for the runs in the records whose ids are in `value`.
     EFFECT_WRITE_RETAIN,
     // Cleans up after a clock that ran ahead: deletes the run history and scheduling progress dated after
     // after_ms, for one job or for all (""). Within the first two minutes after after_ms, it deletes only the
@@ -47,6 +48,7 @@ enum effect_write_kind {
     EFFECT_WRITE_BACKLOG, // store the row, unless its run has a result
     EFFECT_WRITE_BACKLOG_DROP,
     EFFECT_WRITE_BACKLOG_DROP_LANE,
+    EFFECT_WRITE_TOMBSTONE, // store the tombstone in `value` (ledger/join_tombstone.h)
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -110,7 +112,9 @@ enum effect_query_kind {
     // Returns the next `from` rows of the backlog that follow the one in `ids` in its lane, as lists. A last
     // list holds the number of further rows, as a u64.
     EFFECT_QUERY_BACKLOG,
-    // Like EFFECT_QUERY_CAUSE, and also returns the entries of EFFECT_WRITE_META whose key starts with `job`
+    // Like EFFECT_QUERY_CAUSE, and also returns the entries of EFFECT_WRITE_META whose key starts with `ids`,
+    // and a list with struct tombstone_answer for `job` in the incarnation `from`, and the root time
+    // `since_ms`
     EFFECT_QUERY_JOIN,
     EFFECT_QUERY_ROOT, // returns the outcomes of `job` and `target` whose root may have the time `since_ms`
 };

@@ -57,6 +57,8 @@
         "gave up waiting for {upstream:job}, because {limit:number} later runs are waiting too") \
     ROW(JOIN_FORGOTTEN, OTHER, \
         "gave up waiting for {upstream:job}, because the other results are too old to be kept") \
+    ROW(JOIN_MAY_HAVE_RUN, OTHER, \
+        "the join may already have run for {key:time}, and that history is gone; `katydid run` starts it") \
     ROW(RATE_WAITING, OTHER, \
         "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour; further " \
         "runs wait or expire (--rate)") \

@@ -216,7 +216,7 @@ static void prune_and_trim(void *context, struct timeout *timer)
 {
     struct core *core = context;
     (void)timer;
-    retention_trim_next(&core->ledger);
+    retention_trim_next(&core->ledger, &core->sources);
     prune(core);
     housekeeping_plan_pruning(core);
 }

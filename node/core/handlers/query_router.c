@@ -48,7 +48,8 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
             completions_recall(&core->sources, row);
         return;
     case QUERY_JOIN:
-        if (row->kind == EVENT_ROW_META || signer_counts(signer_check(&core->jobs, row)))
+        if (row->kind == EVENT_ROW_META || row->kind == EVENT_ROW_LIST ||
+            signer_counts(signer_check(&core->jobs, row)))
             joins_row(&core->sources, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:

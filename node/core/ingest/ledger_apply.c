@@ -25,6 +25,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/stored_joins.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
@@ -501,6 +502,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     retired_apply_cursor(ingest, row);
     if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
         completions_add(ingest->sources, row);
+        stored_joins_add_tombstone(ingest->sources, row);
         outcomes_add_node_row(ingest->jobs, row);
     }
     const struct ledger_occurrence *subject = row_occurrence(row);

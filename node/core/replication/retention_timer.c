@@ -8,6 +8,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/transient_job.h"
 
@@ -43,12 +44,15 @@ static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
     return oldest_ms == INT64_MAX ? 0 : oldest_ms;
 }
 
-static void trim(struct ledger *ledger, const char *name)
+static void trim(struct ledger *ledger, struct trigger_sources *sources, const char *name)
 {
+    CLEANUP(buffer_deinit) struct buffer needed = {0};
+    completions_list_needed(sources, name, &needed);
     const struct jobs_retention history = jobs_retention(ledger->jobs, name);
     const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
                                        .class = EFFECT_WRITE_MUST,
                                        .job = name,
+                                       .value = buffer_view(&needed),
                                        .before_ms = history.since_ms,
                                        .after_ms = hold_ms(ledger, jobs_find(ledger->jobs, name)),
                                        .keep_runs = history.drop_runs};
@@ -77,7 +81,7 @@ bool retention_forget_expired(struct ledger *ledger, const char *name)
     return true;
 }
 
-void retention_trim_next(struct ledger *ledger)
+void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
 {
     const char *name = ledger->retention.next;
     size_t count =
@@ -87,5 +91,5 @@ void retention_trim_next(struct ledger *ledger)
         if (is_long_deleted(ledger, row))
             forget(ledger, name);
         else
-            trim(ledger, name);
+            trim(ledger, sources, name);
 }

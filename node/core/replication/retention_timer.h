@@ -9,6 +9,7 @@
 #include "proto/base/name_validation.h"
 
 struct ledger;
+struct trigger_sources;
 
 enum {
     RETENTION_ROUND_MINUTES = 10,
@@ -23,7 +24,8 @@ struct retention {
     char next[NAME_JOB_SIZE]; // name of the next job to prune, or "" to start a new cycle
 };
 
-void retention_trim_next(struct ledger *ledger); // call once per minute
+// Call once per minute.
+void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources);
 // Deletes the history of the job if it is a transient one that has expired. Returns true in that case.
 bool retention_forget_expired(struct ledger *ledger, const char *name);
 

@@ -15,6 +15,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/stored_joins.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -122,6 +123,7 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
         completions_add(runs->sources, &row);
+        stored_joins_add_tombstone(runs->sources, &row);
         outcomes_add_node_row(runs->jobs, &row);
     }
     completions_offer(runs->sources, id, envelope);

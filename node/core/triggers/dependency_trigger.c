@@ -173,21 +173,7 @@ static enum join_state list_join(void *context, struct job *job, uint16_t trigge
         .arrived_ms = key->arrived_ms};
     const struct backlog_row row = {.key = cause_key(schedule->sources, job, trigger, &key->cause),
                                     .proof = buffer_view(&proof)};
-    if (!joins_may_have_run(schedule->sources, job, key))
-        return list_run(schedule, job, row, &item) || backlog_is_responsible(job) ? JOIN_DONE : JOIN_LATE;
-    if (!backlog_is_responsible(job) || low_water_covers(schedule->jobs, job, item.result.ended_ms))
-        return JOIN_DONE;
-    const struct ledger_occurrence run = jobs_occurrence(job, &row.key);
-    const struct inquiry_cause cause = {.root = key->key.root,
-                                        .at_ms = item.result.ended_ms,
-                                        .since_ms = item.result.ended_ms,
-                                        .status = LEDGER_SKIPPED,
-                                        .condition =
-                                            job->spec.is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
-                                        .origin = INQUIRY_GIVEN_UP};
-    inquiry_open_cause(schedule->self, &run, &cause,
-                       reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed, 0);
-    return JOIN_DONE;
+    return list_run(schedule, job, row, &item) || backlog_is_responsible(job) ? JOIN_DONE : JOIN_LATE;
 }
 
 // Returns true if the job of `result` has a fitting result with the same key, or is due again within that

@@ -37,10 +37,10 @@ enum {
     "(cause IS NOT NULL AND cause IN (" SCHEMA_CAUSES                                                        \
     ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
 
-// True if waiting work may depend on item `i`: its job has a hold, and it is not part of a scheduled success.
+// True if waiting work may depend on item `i`, according to its job's hold.
 #define IS_HELD                                                                                              \
-    "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND i.last >= h.since AND (i.cause IS NOT NULL OR "    \
-    "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND e.status BETWEEN 1 AND 8)))"
+    "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND (i.last >= h.since AND i.cause IS NOT NULL OR "    \
+    "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND " SCHEMA_IS_AWAITED ")))"
 // True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
 #define FOLLOWS_BACKLOG                                                                                      \
     "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
@@ -158,9 +158,12 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
 
 int prune_plan_write(struct database *database, const struct effect_write *write, struct prune_task *ret_task)
 {
-    static const char hold[] = "INSERT INTO hold VALUES (?1, ?2) ON CONFLICT (job) DO UPDATE SET since = ?2";
-    const int outcome = database_run(database, write->after_ms ? hold : "DELETE FROM hold WHERE job = ?1",
-                                     SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
+    static const char hold[] =
+        "INSERT INTO hold VALUES (?1, ?2, ?3) ON CONFLICT (job) DO UPDATE SET since = ?2, records = ?3";
+    const int outcome = database_run(
+        database, write->after_ms || write->value.size ? hold : "DELETE FROM hold WHERE job = ?1",
+        SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms ? write->after_ms : INT64_MAX),
+                   SQL_BYTES(write->value)));
     return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
 }
 

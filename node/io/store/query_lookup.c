@@ -9,6 +9,7 @@
 #include "node/io/store/run_seek.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
+#include "node/io/store/tombstone_table.h"
 #include "node/ledger/backlog_row.h"
 #include "node/ledger/history_seek.h"
 #include "node/ledger/row_accessors.h"
@@ -91,14 +92,16 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 #define IS_LOADED_BY_CAUSE "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR job GLOB '*.tmp*'))"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
-// time.
+// time. Also selects the runs that waiting work depends on.
 static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AND NOT " IS_LOADED_BY_CAUSE " AS is_old FROM item i WHERE NOT " IS_DONE_TASK
     " AND (at >= ?1 OR last >= ?1 OR " IS_LOADED_BY_CAUSE " OR " LACKS_RESULT "))"
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
-    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target)";
+    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target) "
+    "UNION SELECT b.ledger, b.position FROM hold h CROSS JOIN item e ON e.job = h.job CROSS JOIN item b "
+    "ON b.job = e.job AND b.last = e.last WHERE " SCHEMA_IS_AWAITED;
 
 // Loads the recent items and the claims that have no result. "Recent" counts back from now or from the last
 // stored due time, whichever is earlier, so a node that was off for a week still loads its last runs. The
@@ -546,8 +549,9 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_CAUSE:
         return answer_cause(set, &query->cause);
     case EFFECT_QUERY_JOIN: {
-        const int outcome =
-            emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'", query->job);
+        int outcome = emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'",
+                                (const char *)query->ids.data);
+        outcome = outcome ? outcome : tombstone_table_read(set, query);
         return outcome ? outcome : answer_cause(set, &query->cause);
     }
     case EFFECT_QUERY_ROOT:

@@ -56,6 +56,7 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
     case EFFECT_WRITE_BACKLOG:
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
+    case EFFECT_WRITE_TOMBSTONE:
         add_bytes(out, write->value);
         return true;
     default:
@@ -91,6 +92,7 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
     case EFFECT_WRITE_BACKLOG:
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
+    case EFFECT_WRITE_TOMBSTONE:
         write.value = read_bytes(reader);
         break;
     default:

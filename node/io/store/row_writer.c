@@ -8,6 +8,7 @@
 #include "node/io/store/run_seek.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
+#include "node/io/store/tombstone_table.h"
 #include "node/ledger/row_accessors.h"
 
 // The columns of a claim, result or skip record.
@@ -300,8 +301,9 @@ static int undo(struct database *database, const struct effect_write *write)
         "UPDATE event_log SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
     static const char pruned[] = "UPDATE pruned SET last = ?2 WHERE last > ?2 AND (?1 = '' OR job = ?1)";
     static const char omitted[] = "DELETE FROM omitted WHERE last > ?2 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {cursors, ledger, write->is_disputable ? mark : NULL, items, event_log,
-                                      pruned,  omitted};
+    static const char tombstones[] = "DELETE FROM tombstone WHERE time > ?2 AND (?1 = '' OR job = ?1)";
+    const char *const statements[] = {
+        cursors, ledger, write->is_disputable ? mark : NULL, items, event_log, pruned, omitted, tombstones};
     return run_all(database, statements, COUNT_OF(statements),
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
@@ -323,7 +325,8 @@ static int purge(struct database *database, const struct node_id *signer)
 {
     static const char *const statements[] = {
         "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
-        "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
+        "DELETE FROM tombstone WHERE signer = ?1", "DELETE FROM segment WHERE ledger IN" SIGNED_BY,
+        "DELETE FROM ledger WHERE row IN" SIGNED_BY};
     int result = sqlite3_create_function(database->connection, "signer_of", 1, SQLITE_UTF8, NULL, signer_of,
                                          NULL, NULL);
     // SQLITE_BUSY means that the SQL function is already registered, which is not an error.
@@ -355,6 +358,7 @@ static int forget_job(struct database *database, const char *job)
         "DELETE FROM item WHERE job = ?1",
         "DELETE FROM cursor WHERE job = ?1",
         "DELETE FROM hold WHERE job = ?1",
+        "DELETE FROM tombstone WHERE job = ?1",
         "DELETE FROM backlog WHERE job = ?1",
         "DELETE FROM pruned WHERE job = ?1",
         "DELETE FROM omitted WHERE job = ?1"};
@@ -396,6 +400,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
         return backlog_table_write(database, write);
+    case EFFECT_WRITE_TOMBSTONE:
+        return tombstone_table_write(database, write->value);
     case EFFECT_WRITE_RETAIN:
         return 0; // old history is deleted in small steps by commit_batches.c, not here
     }

@@ -96,6 +96,11 @@ static const char *const STEPS[] = {
     // What filters need to know of an item (run_seek.h). Older items have NULL, and may match any filter.
     ("ALTER TABLE item ADD node INTEGER; ALTER TABLE item ADD root INTEGER;"
      "ALTER TABLE item ADD late INTEGER; ALTER TABLE item ADD output INTEGER;"),
+    ("CREATE TABLE tombstone (job TEXT NOT NULL, time INTEGER NOT NULL, cause BLOB NOT NULL,"
+     " incarnation INTEGER NOT NULL, signer BLOB NOT NULL, PRIMARY KEY (job, time, cause, incarnation))"
+     " WITHOUT ROWID;"
+     // The ids of the job's records that unfinished downstream runs need
+     "ALTER TABLE hold ADD records BLOB;"),
 };
 
 size_t schema_version(void)

@@ -68,4 +68,10 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
 
+// True if waiting work depends on item `e` of the job with the hold `h`: as a failure that may be retried, or
+// as the result that an unfinished downstream run has to show.
+#define SCHEMA_IS_AWAITED                                                                                    \
+    "(e.last >= h.since AND e.status BETWEEN 1 AND 8 OR "                                                    \
+    "instr(h.records, (SELECT id FROM ledger WHERE row = e.ledger)))"
+
 #endif

@@ -225,6 +225,16 @@ static bool has_open_run(const struct trigger_sources *sources, const struct com
     return false;
 }
 
+void completions_list_needed(struct trigger_sources *sources, const char *job, struct buffer *out)
+{
+    completions_refresh(sources);
+    for (size_t i = 0; i < sources->completions.count; i++) {
+        const struct completions_item *item = sources->completions.items[i];
+        if (strcmp(item->occurrence.job, job) == 0 && has_open_run(sources, item))
+            buffer_add(out, &item->record, sizeof item->record);
+    }
+}
+
 // Returns true if all runs that the item triggers have ended a while ago, and nothing else refers to it.
 static bool is_consumed(const struct trigger_sources *sources, const struct completions_item *item)
 {

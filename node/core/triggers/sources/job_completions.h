@@ -168,6 +168,8 @@ void completions_restore(struct trigger_sources *sources, struct bytes proof);
 // Returns true if the run is claimed, and may still need its upstream results for a start.
 bool completions_is_needed_by(const struct trigger_sources *sources, const struct job *job,
                               const struct attempts_key *run);
+// Appends the ids of the records of `job` that such runs need.
+void completions_list_needed(struct trigger_sources *sources, const char *job, struct buffer *out);
 // Returns true if the job depends on itself, through other jobs.
 bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *job);
 

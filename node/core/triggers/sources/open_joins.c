@@ -18,6 +18,7 @@
 #include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/join_tombstone.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 
@@ -93,14 +94,12 @@ static void add_result(const struct pass *pass, const struct completions_item *i
 {
     const struct self *self = pass->sources->self;
     const int64_t ended_ms = MAX_OF(item->result.ended_ms, 1);
-    struct join_key fields = {
-        .key = upstream_key_of(&pass->of, &item->result), .opened_ms = ended_ms, .is_backfilled = true};
+    struct join_key fields = {.key = upstream_key_of(&pass->of, &item->result), .opened_ms = ended_ms};
     fields.cause = upstream_join_cause(&pass->of, &fields.key);
     struct join_key *key = stored_joins_add(pass->join, &fields, pass->of.trigger->job_count);
     struct join_part *part = &key->parts[upstream];
     const bool was_due = is_due(key, &pass->of);
     pass->join->has_work = true;
-    key->is_backfilled &= item->occurrence.due_ms && !hash_is_zero(&item->occurrence.cause);
     key->is_scheduled |=
         item->occurrence.trigger != OCCURRENCE_RUN_REQUEST && key->opened_ms > pass->of.since_ms;
     if (was_due ? ended_ms < part->first_ms && ended_ms > pass->of.since_ms : ended_ms > part->last_ms) {
@@ -277,26 +276,34 @@ static void set_state(const struct trigger_sources *sources, struct join_key *ke
     key->changed_ms = sources->self->now_ms;
 }
 
-static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
+// Ends the key with a skip record, unless its run turns out to have a record.
+static void close_key(const struct pass *pass, struct join_key *key, enum ledger_status status,
+                      const char *reason)
 {
     struct self *self = pass->sources->self;
     const struct attempts_key run = cause_key(pass->sources, pass->job, pass->of.index, &key->cause);
     const struct ledger_occurrence subject = jobs_occurrence(pass->job, &run);
+    const struct inquiry_cause cause = {.root = key->key.root,
+                                        .at_ms = self->wall_ms,
+                                        .since_ms = self->wall_ms,
+                                        .status = status,
+                                        .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE
+                                                                                 : INQUIRY_IF_NOWHERE,
+                                        .origin = INQUIRY_GIVEN_UP};
+    if (backlog_is_responsible(pass->job))
+        inquiry_open_cause(self, &subject, &cause, reason, 0);
+    set_state(pass->sources, key, JOIN_DONE);
+}
+
+static void give_up(const struct pass *pass, struct join_key *key, size_t later_count)
+{
     uint8_t awaited = first_missing(key);
-    const struct inquiry_cause cause = {
-        .root = key->key.root,
-        .at_ms = self->wall_ms,
-        .since_ms = self->wall_ms,
-        .status = find_awaited(pass->sources, &pass->of, key, &awaited) ? LEDGER_MISSED : LEDGER_SKIPPED,
-        .condition = pass->job->spec.is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
-        .origin = INQUIRY_GIVEN_UP};
+    const bool is_expected = find_awaited(pass->sources, &pass->of, key, &awaited);
     const char *upstream = pass->of.trigger->jobs[awaited];
     const struct reason reason = later_count
                                      ? reason_make(REASON_JOIN_GIVEN_UP, upstream, (uint32_t)later_count)
                                      : reason_make(REASON_JOIN_FORGOTTEN, upstream);
-    if (backlog_is_responsible(pass->job))
-        inquiry_open_cause(self, &subject, &cause, reason.packed, 0);
-    set_state(pass->sources, key, JOIN_DONE);
+    close_key(pass, key, is_expected ? LEDGER_MISSED : LEDGER_SKIPPED, reason.packed);
 }
 
 // Gives up the keys that are older, or more, than the history. Other nodes than the owner keep twice as much.
@@ -326,20 +333,38 @@ static void enforce_limits(const struct pass *pass)
     }
 }
 
-bool joins_may_have_run(const struct trigger_sources *sources, const struct job *job,
-                        const struct join_key *key)
+// Returns true if the key may have run although it has no tombstone: because that is gone too, or because the
+// run came and went while this node was not a replica. A key after the newest complete one is taken to be
+// new.
+static bool may_have_run(const struct pass *pass, const struct join_key *key)
 {
-    const int64_t at_ms = stored_joins_time_ms(key);
-    return !key->is_own && key->is_backfilled && at_ms > stamp_wall_ms(job->spec.since) &&
-           low_water_covers(sources->jobs, job, at_ms);
+    const int64_t at_ms = stored_joins_time_ms(key), newest_ms = pass->join->newest_ms;
+    if (key->is_own || at_ms <= pass->of.since_ms || (newest_ms && at_ms > newest_ms))
+        return false;
+    const bool is_shared = !pass->job->spec.is_per_node && pass->sources->self->directory.nodes.count > 1;
+    return key->predates_tombstones || (is_shared && low_water_covers(pass->sources->jobs, pass->job, at_ms));
+}
+
+// Closes a key that may have run if it has got a new result. A key with old results only shows how far the
+// join had come.
+static void check_pruned(const struct pass *pass, struct join_key *key)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < key->part_count; i++)
+        last_ms = MAX_OF(last_ms, key->parts[i].last_ms);
+    const bool is_old = low_water_covers(pass->sources->jobs, pass->job, last_ms);
+    if (is_old && is_due(key, &pass->of))
+        pass->join->newest_ms = MAX_OF(pass->join->newest_ms, stored_joins_time_ms(key));
+    else if (!is_old && may_have_run(pass, key))
+        close_key(pass, key, LEDGER_SKIPPED,
+                  reason_make(REASON_JOIN_MAY_HAVE_RUN, stored_joins_time_ms(key)).packed);
 }
 
 // Returns true if the key may have had its outcome, although the disk has no record under its cause: the
 // record was pruned, or the key was counted in a blackout's record before this process started.
 static bool may_be_settled(const struct pass *pass, const struct join_key *key)
 {
-    return low_water_covers(pass->sources->jobs, pass->job, key->opened_ms) ||
-           joins_may_have_run(pass->sources, pass->job, key) ||
+    return low_water_covers(pass->sources->jobs, pass->job, key->opened_ms) || may_have_run(pass, key) ||
            (!key->arrived_ms && blackout_reason(pass->job, pass->of.index, key->opened_ms));
 }
 
@@ -420,6 +445,8 @@ static void recall(const struct pass *pass)
 // Offers and lists the key if that is due. Returns false if it has to be read first.
 static bool advance_key(const struct pass *pass, struct join_key *key, joins_lister *list, void *context)
 {
+    if (list && (key->state == JOIN_WAITING || key->state == JOIN_LATE))
+        check_pruned(pass, key);
     const bool is_listed = list &&
                            key->state <= (backlog_is_responsible(pass->job) ? JOIN_LATE : JOIN_WAITING) &&
                            is_due(key, &pass->of);
@@ -465,7 +492,7 @@ void joins_advance(struct trigger_sources *sources, struct job *job, uint16_t tr
     for (size_t i = 0; i < join->count; i++)
         if (!join->keys[i].query && !advance_key(&pass, &join->keys[i], list, context) &&
             join->query_count < QUERY_COUNT_MAX)
-            stored_joins_read(sources, join, &join->keys[i]);
+            stored_joins_read(sources, job, join, &join->keys[i]);
     completions_restore(sources, buffer_view(&restored)); // last, because it may move the keys
 }
 
@@ -489,16 +516,35 @@ static bool is_run_of(const struct trigger_sources *sources, const struct event_
             !attempts_is_provisional(row->is.skip.reason));
 }
 
+static void note_run(const struct trigger_sources *sources, struct join *join, struct join_key *key)
+{
+    join->newest_ms = MAX_OF(join->newest_ms, stored_joins_time_ms(key));
+    set_state(sources, key, JOIN_DONE);
+}
+
+static void note_tombstones(const struct trigger_sources *sources, struct join *join, struct join_key *key,
+                            struct tombstone_answer answer)
+{
+    const int64_t at_ms = stored_joins_time_ms(key);
+    join->newest_ms = MAX_OF(join->newest_ms, answer.newest_ms);
+    key->predates_tombstones =
+        at_ms <= answer.low_water_ms && (!answer.oldest_ms || at_ms < answer.oldest_ms);
+    if (answer.has_run)
+        note_run(sources, join, key);
+}
+
 void joins_row(struct trigger_sources *sources, uint64_t query, const struct event_row *row)
 {
-    for (const struct join *join = sources->joins; join; join = join->next) {
+    for (struct join *join = sources->joins; join; join = join->next) {
         struct join_key *key = find_reader(join, query);
         if (key && row->kind == EVENT_ROW_META)
             stored_joins_load(sources, row->is.meta.value);
+        else if (key && row->kind == EVENT_ROW_LIST)
+            note_tombstones(sources, join, key, tombstone_answer_decode(row->is.list));
         else if (key && is_run_of(sources, row) &&
                  joins_id(sources, jobs_find(sources->jobs, row_job(row)), row_occurrence(row)->trigger) ==
                      join->id)
-            set_state(sources, key, JOIN_DONE);
+            note_run(sources, join, key);
         if (key)
             return;
     }

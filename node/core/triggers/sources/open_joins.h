@@ -50,9 +50,6 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
 bool joins_is_own_key(const struct trigger_sources *sources, const struct upstream_trigger *of,
                       const struct upstream_key *key, int64_t opened_ms, size_t missing);
 
-// Returns true if a backfill has reopened a key from a time for which the join's history is gone.
-bool joins_may_have_run(const struct trigger_sources *sources, const struct job *job,
-                        const struct join_key *key);
 bool joins_is_open(const struct join_key *key, const struct definition_trigger *trigger);
 // Identifies the job's incarnation and the join's position and settings. Other edits leave the id unchanged.
 uint64_t joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);

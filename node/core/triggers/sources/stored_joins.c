@@ -1,16 +1,24 @@
 #include "node/core/triggers/sources/stored_joins.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
+#include "node/core/job/jobs.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/join_tombstone.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { LINGER_MS = 24 * 3600 * 1000 };
+enum {
+    LINGER_MS = 24 * 3600 * 1000,
+    TOMBSTONE_COUNT_MAX = BOUND(10000, 4), // per job
+    TOMBSTONE_SHARE_BYTES = 8192,          // a job has at most one tombstone for this much of the database
+};
 
 struct meta_name {
     char text[NAME_JOB_SIZE];
@@ -85,6 +93,8 @@ static void expire(void *context, struct timeout *timer)
 {
     struct trigger_sources *sources = context;
     struct join *join = CONTAINER_OF(timer, struct join, expiry);
+    JOBS_FOR_EACH (i, sources->jobs) // the triggers of a quarantined job are unknown
+        join->is_used |= sources->jobs->items[i]->spec.is_quarantined;
     if (join->is_used) {
         join->is_used = false;
         timer_start(&sources->self->timers, timer, sources->self->now_ms + LINGER_MS, expire, sources);
@@ -164,16 +174,49 @@ void stored_joins_save(struct trigger_sources *sources, const struct join *join,
     }
 }
 
-void stored_joins_read(struct trigger_sources *sources, struct join *join, struct join_key *key)
+void stored_joins_add_tombstone(struct trigger_sources *sources, const struct event_row *row)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    struct self *self = sources->self;
+    const struct ledger_occurrence *run = row_occurrence(row);
+    const struct job *job =
+        self->is_ready && row->kind == EVENT_ROW_RESULT ? jobs_find(sources->jobs, run->job) : NULL;
+    if (!job || run->trigger >= job->trigger_count || !job->triggers[run->trigger].join)
+        return;
+    const struct node_id target = jobs_target(sources->jobs, job);
+    const uint64_t share_count = self->store_space.size_max_bytes / TOMBSTONE_SHARE_BYTES;
+    const struct tombstone tombstone = {
+        .job = job->name,
+        .incarnation = (uint32_t)run->incarnation,
+        .cause = run->cause,
+        .key_ms = row_root(row).time_ms ? row_root(row).time_ms : row->is.result.ended_ms,
+        .signer = row->signer,
+        .keep_count =
+            share_count && share_count < TOMBSTONE_COUNT_MAX ? (uint32_t)share_count : TOMBSTONE_COUNT_MAX};
+    if (!node_id_equal(&run->target, &target) || tombstone.key_ms > clock_horizon_ms(self))
+        return;
+    tombstone_encode(&tombstone, &value);
+    outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_TOMBSTONE,
+                                                       .class = EFFECT_WRITE_MUST,
+                                                       .can_wait = !node_id_equal(&row->signer, &self->id),
+                                                       .value = buffer_view(&value)});
+}
+
+void stored_joins_read(struct trigger_sources *sources, const struct job *job, struct join *join,
+                       struct join_key *key)
 {
     const struct meta_name prefix = name_of(join, key, -1);
     assert(!key->query);
     key->query = query_id_new(sources->self, QUERY_JOIN);
     join->query_count++;
-    outbox_query(&sources->self->outbox, &(struct effect_query){.query = key->query,
-                                                                .kind = EFFECT_QUERY_JOIN,
-                                                                .job = prefix.text,
-                                                                .cause = key->cause});
+    outbox_query(&sources->self->outbox,
+                 &(struct effect_query){.query = key->query,
+                                        .kind = EFFECT_QUERY_JOIN,
+                                        .job = job->name,
+                                        .ids = bytes_of(prefix.text, strlen(prefix.text) + 1),
+                                        .from = (uint32_t)job->incarnation,
+                                        .since_ms = key->key.root.time_ms,
+                                        .cause = key->cause});
 }
 
 // Reads what both formats have after the join's id. Returns the index of the part.

@@ -9,6 +9,8 @@
 #include "node/core/state/timer_queue.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 
+struct event_row;
+struct job;
 struct trigger_sources;
 
 #define STORED_JOINS_META_PREFIX "join/" // then the join, the time, the cause and the upstream job's index
@@ -40,9 +42,9 @@ struct join_key {
     uint64_t changed_ms; // monotonic time of the first unsaved change, or of the last change of state
     uint64_t query;      // the disk query in progress, or 0
     enum join_state state;
-    bool is_own;        // this node answers for the key: it is saved, and gets a record if it is given up
-    bool is_scheduled;  // a schedule or an event has opened it, after the join was defined
-    bool is_backfilled; // all of its results come from backfills
+    bool is_own;       // this node answers for the key: it is saved, and gets a record if it is given up
+    bool is_scheduled; // a schedule or an event has opened it, after the join was defined
+    bool predates_tombstones; // and the history on this disk
     bool needs_offer;
     // Its unfinished run needs the results among the completions, for a retry or a failover
     enum { JOIN_PROOF_UNUSED, JOIN_PROOF_WANTED, JOIN_PROOF_RESTORED } proof_state;
@@ -57,6 +59,7 @@ struct join {
     bool is_used;          // since `expiry` was started
     // The rest belongs to open_joins.c
     uint64_t schedule_version;
+    int64_t newest_ms;     // wall time of the newest key that is known to have been complete, or 0
     uint64_t serial;       // of the last completion that has been noted
     uint64_t offered;      // fingerprint of the nodes that were last offered the results
     uint64_t review_ms;    // monotonic time of the next review
@@ -79,8 +82,12 @@ int64_t stored_joins_time_ms(const struct join_key *key);
 void stored_joins_save(struct trigger_sources *sources, const struct join *join, struct join_key *key);
 void stored_joins_remove(struct trigger_sources *sources, struct join *join, size_t at); // also from the disk
 void stored_joins_clear(struct trigger_sources *sources, struct join *join);             // removes all keys
-// Starts a query for the key's saved results, and for the records of its run.
-void stored_joins_read(struct trigger_sources *sources, struct join *join, struct join_key *key);
+// Starts a query for the key's saved results, and for the records and the tombstone of its run.
+void stored_joins_read(struct trigger_sources *sources, const struct job *job, struct join *join,
+                       struct join_key *key);
+// Stores a tombstone (ledger/join_tombstone.h) if the row is a new result of a join. Its signer must have
+// been checked.
+void stored_joins_add_tombstone(struct trigger_sources *sources, const struct event_row *row);
 // Takes a saved part, at startup or from that query.
 void stored_joins_load(struct trigger_sources *sources, struct bytes value);
 void stored_joins_load_old(struct trigger_sources *sources,

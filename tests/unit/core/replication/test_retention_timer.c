@@ -24,7 +24,7 @@ static void every_job_is_trimmed_within_ten_minutes(void **state)
     }
     support_core_drain(core);
     for (int minute = 0; minute < 20; minute++)
-        retention_trim_next(&core->ledger);
+        retention_trim_next(&core->ledger, &core->sources);
     for (const struct effect *effect; (effect = support_core_next(core, EFFECT_STORE));)
         turns[atoi(effect->is.write.job + sizeof "main/j" - 1)]++;
     for (size_t i = 0; i < COUNT_OF(turns); i++)
@@ -36,7 +36,7 @@ static const struct effect *trim_after(int64_t ms)
     support_core_advance(core, ms);
     core->self.clock.aging_ms = core->self.wall_ms;
     support_core_drain(core);
-    retention_trim_next(&core->ledger);
+    retention_trim_next(&core->ledger, &core->sources);
     return support_core_next(core, EFFECT_STORE);
 }
 
