@@ -29,8 +29,6 @@
 #include <string.h>
 
 enum {
-    RECENT_MS = 2 * 3600 * 1000, // the outcome of a request of this age is assumed to be in the history
-    ARRIVAL_MS = 300 * 1000, // time for a request to reach a node that has returned and already runs the job
     // For this long after a request expires unexecuted, an outcome may still be recorded for it
     CLOSE_MS = 300 * 1000,
     FRESH_MS =
@@ -92,25 +90,6 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
     if (request->has_arguments && !request->argument_count)
         reason_append(&entry, REASON_CONST(LOG_NO_ARGUMENTS));
     return entry;
-}
-
-// Returns true if a request from wall time `at_ms` may have run, and retention may have deleted its outcome:
-// the request is older than the history, or later runs can have displaced it.
-static bool may_be_forgotten(const struct schedule *schedule, const struct job *job, int64_t at_ms)
-{
-    const struct self *self = schedule->self;
-    const struct node_id target = jobs_target(schedule->jobs, job);
-    const uint64_t owned_ms = self->now_ms - MAX_OF(job->evidence.takeover_ms, self->booted_ms);
-    const int64_t until_ms = self->wall_ms - (int64_t)MIN_OF(owned_ms, (uint64_t)ARRIVAL_MS);
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        const enum ledger_status status = run_task_of_attempts(NULL, due).status;
-        const bool has_run = status != LEDGER_LOST && !ledger_status_is(status, LEDGER_IS_NOT_RUN);
-        if (has_run && node_id_equal(&due->key.target, &target) && at_ms < due->settled_ms &&
-            due->settled_ms <= until_ms)
-            return true;
-    }
-    return at_ms < jobs_retention(schedule->jobs, job->name).since_ms;
 }
 
 // --- runs and backfills ---
@@ -198,20 +177,16 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
             backfill_run_request(schedule, job, &row->record->id.hash, request);
         return;
     }
-    const bool is_too_old =
-        wall_ms > at_ms + RECENT_MS && !transient_is_job(job->name) && may_be_forgotten(schedule, job, at_ms);
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
                                      .target = jobs_target(schedule->jobs, job),
                                      .cause = row->record->id.hash};
     backlog_add(&schedule->backlogs, job,
-                (struct backlog_row){
-                    .kind = BACKLOG_REQUEST,
-                    .key = key,
-                    .stamp = request->stamp,
-                    .origin = is_too_old, // it only awaits its expiry, and must not hold up later requests
-                    .not_before_ms = is_too_old ? request->not_after_ms + 1 : 0,
-                    .expires_ms = request->not_after_ms,
-                    .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+                (struct backlog_row){.kind = BACKLOG_REQUEST,
+                                     .key = key,
+                                     .stamp = request->stamp,
+
+                                     .expires_ms = request->not_after_ms,
+                                     .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }
 
 // --- cancellations ---

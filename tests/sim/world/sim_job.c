@@ -386,11 +386,12 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
     struct sim_record record = {0};
     request.incarnation = find_or_add(sim, job)->incarnation;
     request.not_before_ms = sim_wall_ms(sim) + sim->jobs->ahead_ms;
-    request.not_after_ms =
-        request.not_before_ms + (find_or_add(sim, job)->job.batch.count || is_on_request(job)
-                                     ? LIMIT_RUN_REQUEST_MS_MAX / 2
-                                 : transient_is_job(job) ? 130 * 60 * 1000
-                                                         : REQUEST_TTL_MS);
+    if (!request.not_after_ms)
+        request.not_after_ms =
+            request.not_before_ms + (find_or_add(sim, job)->job.batch.count || is_on_request(job)
+                                         ? LIMIT_RUN_REQUEST_MS_MAX / 2
+                                     : transient_is_job(job) ? 130 * 60 * 1000
+                                                             : REQUEST_TTL_MS);
     request.stamp = next_stamp(sim);
     request.authority_number = 1;
     snprintf(request.namespace_name, sizeof request.namespace_name, "main");
@@ -404,6 +405,13 @@ static struct sim_record sign_request(struct sim *sim, const char *job, struct r
 struct sim_record sim_job_run(struct sim *sim, const char *job)
 {
     return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_RUN});
+}
+
+struct sim_record sim_job_run_within(struct sim *sim, const char *job, uint64_t within_ms)
+{
+    return sign_request(sim, job,
+                        (struct run_request){.action = RUN_REQUEST_RUN,
+                                             .not_after_ms = sim_wall_ms(sim) + (int64_t)within_ms});
 }
 
 struct sim_record sim_job_run_on(struct sim *sim, const char *job, const struct node_id *node)

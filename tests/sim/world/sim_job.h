@@ -131,6 +131,7 @@ struct sim_record sim_job_pause_until(struct sim *sim, const char *name, int64_t
 struct sim_record sim_job_resume(struct sim *sim, const char *name, const struct hash *pause);
 struct sim_record sim_job_delete(struct sim *sim, const char *name);
 struct sim_record sim_job_run(struct sim *sim, const char *name); // requests a manual run
+struct sim_record sim_job_run_within(struct sim *sim, const char *name, uint64_t within_ms);
 struct sim_record sim_job_run_on(struct sim *sim, const char *name, const struct node_id *node);
 struct sim_record sim_job_backfill(struct sim *sim, const char *name, int64_t from_ms, int64_t until_ms);
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms); // in namespace main

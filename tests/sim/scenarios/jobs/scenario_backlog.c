@@ -487,6 +487,33 @@ static void versions_do_not_go_back_after_many_edits(void **state)
     end(&trial);
 }
 
+// The node keeps running the job's schedule while it is cut off.
+static void request_that_arrives_hours_late_runs_once(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
+    sim->nodes[0]->disk.prunes = sim->nodes[1]->disk.prunes = true;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                     .every_ms = MINUTES(10),
+                                                     .keep_runs = 2,
+                                                     .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, SECONDS(5));
+    sim_net_isolate(sim, 1);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_run_within(sim, "job", HOURS(24))),
+                     SIM_PUT_ADDED);
+    sim_run(sim, HOURS(3));
+    sim_net_heal_all(sim);
+    sim_run(sim, HOURS(1));
+    cut_power(sim);
+    sim_run(sim, MINUTES(2));
+    size_t counts[2] = {0};
+    for (size_t i = 0; i < sim->check->start_count; i++)
+        counts[sim->check->starts[i].node] += !hash_is_zero(&sim->check->starts[i].cause);
+    assert_int_equal(counts[0], 1);
+    assert_int_equal(counts[1], 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +523,7 @@ int main(void)
         cmocka_unit_test(backlog_outlasts_the_cache_of_results),
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
+        cmocka_unit_test(request_that_arrives_hours_late_runs_once),
         cmocka_unit_test(member_change_that_waits_for_the_rate_survives_a_restart),
         cmocka_unit_test(retry_keeps_its_place),
         cmocka_unit_test(pause_holds_what_was_accepted_before_it),
