@@ -26,12 +26,15 @@ static int compare_request(const struct tree_node *node, const void *key)
 
 struct request_key {
     const char *namespace_name, *name;
+    enum run_request_action action;
+    int64_t not_after_ms;
     struct record_id id;
 };
 
 static struct request_key key_of(const struct table_run_request *request)
 {
-    return (struct request_key){request->body.namespace_name, request->body.name, request->record->id};
+    return (struct request_key){request->body.namespace_name, request->body.name, request->body.action,
+                                request->body.not_after_ms, request->record->id};
 }
 
 static const struct table_run_request *request_of(const struct tree_node *by_job)
@@ -39,19 +42,22 @@ static const struct table_run_request *request_of(const struct tree_node *by_job
     return (const void *)((const char *)by_job - offsetof(struct table_run_request, by_job));
 }
 
-static int compare_job_name(const struct tree_node *node, const struct request_key *key)
+static int compare_job_action(const struct tree_node *node, const struct request_key *key)
 {
-    const int order = strcmp(request_of(node)->body.namespace_name, key->namespace_name);
-    return order ? order : strcmp(request_of(node)->body.name, key->name);
+    const struct run_request *body = &request_of(node)->body;
+    int order = strcmp(body->namespace_name, key->namespace_name);
+    order = order ? order : strcmp(body->name, key->name);
+    return order ? order : (int)body->action - (int)key->action;
 }
 
 static int compare_request_by_job(const struct tree_node *node, const void *key)
 {
-    const int order = compare_job_name(node, key);
+    const int order = compare_job_action(node, key);
     return order ? order : compare_request(&request_of(node)->by_id, &((const struct request_key *)key)->id);
 }
 
 const struct table_run_request *table_next_request_of(const struct table *table, const char *job,
+                                                      enum run_request_action action,
                                                       const struct table_run_request *last)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
@@ -59,9 +65,36 @@ const struct table_run_request *table_next_request_of(const struct table *table,
         return NULL;
     do {
         const struct request_key key =
-            last ? key_of(last) : (struct request_key){.namespace_name = namespace_name, .name = name};
+            last ? key_of(last)
+                 : (struct request_key){.namespace_name = namespace_name, .name = name, .action = action};
         const struct tree_node *node = tree_find_after(&table->requests_by_job, &key);
-        last = node && compare_job_name(node, &key) == 0 ? request_of(node) : NULL;
+        last = node && compare_job_action(node, &key) == 0 ? request_of(node) : NULL;
+    } while (last && !last->record->is_live);
+    return last;
+}
+
+static const struct table_run_request *expiring_of(const struct tree_node *by_expiry)
+{
+    return (const void *)((const char *)by_expiry - offsetof(struct table_run_request, by_expiry));
+}
+
+static int compare_request_by_expiry(const struct tree_node *node, const void *context)
+{
+    const struct table_run_request *request = expiring_of(node);
+    const struct request_key *key = context;
+    if (request->body.not_after_ms != key->not_after_ms)
+        return request->body.not_after_ms < key->not_after_ms ? -1 : 1;
+    return compare_request(&request->by_id, &key->id);
+}
+
+const struct table_run_request *table_next_expiring(const struct table *table, int64_t since_ms,
+                                                    int64_t until_ms, const struct table_run_request *last)
+{
+    do {
+        const struct request_key key =
+            last ? key_of(last) : (struct request_key){.not_after_ms = since_ms + 1};
+        const struct tree_node *node = tree_find_after(&table->requests_by_expiry, &key);
+        last = node && expiring_of(node)->body.not_after_ms <= until_ms ? expiring_of(node) : NULL;
     } while (last && !last->record->is_live);
     return last;
 }
@@ -75,6 +108,7 @@ void table_init(struct table *table)
     tree_init(&table->jobs, table_job_compare);
     tree_init(&table->requests, compare_request);
     tree_init(&table->requests_by_job, compare_request_by_job);
+    tree_init(&table->requests_by_expiry, compare_request_by_expiry);
     table->prunable_ms = INT64_MAX;
 }
 
@@ -217,6 +251,7 @@ static void add_request(struct table *table, struct table_record *record)
     tree_add(&table->requests, &request->by_id, &record->id);
     const struct request_key key = key_of(request);
     tree_add(&table->requests_by_job, &request->by_job, &key);
+    tree_add(&table->requests_by_expiry, &request->by_expiry, &key);
     update_request(table, record);
 }
 
@@ -470,6 +505,7 @@ static void drop(struct table *table, struct table_record *record)
     struct table_run_request *request = tree_remove(&table->requests, &record->id);
     const struct request_key key = key_of(request);
     tree_remove(&table->requests_by_job, &key);
+    tree_remove(&table->requests_by_expiry, &key);
     record_forget(table, record);
     table->generation++;
     request_free(request);

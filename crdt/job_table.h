@@ -20,7 +20,7 @@
 
 struct table_run_request {
     struct tree_node by_id; // must be the first member
-    struct tree_node by_job;
+    struct tree_node by_job, by_expiry;
     struct table_record *record;
     struct run_request body; // decoded body of `record`
     struct arena arena;
@@ -34,13 +34,14 @@ enum {
 };
 
 struct table {
-    struct tree records;         // struct table_record, by record id
-    struct tree jobs;            // struct table_job, by name; the secrets follow the jobs
-    struct tree requests;        // struct table_run_request, by record id
-    struct tree requests_by_job; // the same requests, by job name and then record id
-    size_t existing_count;       // entries of `jobs` that are not deleted
-    size_t job_count_max;        // LIMIT_JOB_COUNT_MAX, except in tests
-    size_t job_record_count_max; // TABLE_JOB_RECORD_COUNT_MAX, except in tests
+    struct tree records;            // struct table_record, by record id
+    struct tree jobs;               // struct table_job, by name; the secrets follow the jobs
+    struct tree requests;           // struct table_run_request, by record id
+    struct tree requests_by_job;    // the same requests, by job name, action and record id
+    struct tree requests_by_expiry; // and by `not_after_ms` and record id
+    size_t existing_count;          // entries of `jobs` that are not deleted
+    size_t job_count_max;           // LIMIT_JOB_COUNT_MAX, except in tests
+    size_t job_record_count_max;    // TABLE_JOB_RECORD_COUNT_MAX, except in tests
     struct fingerprint live;
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
@@ -127,9 +128,13 @@ const struct table_record *table_find_record(const struct table *table, const st
 // lost permission. Pass NULL to get the first.
 const struct table_run_request *table_next_run_request(const struct table *table,
                                                        const struct table_run_request *last);
-// Like table_next_run_request(), for the requests about one job ("namespace/name").
+// Like table_next_run_request(), for the requests with one action about one job ("namespace/name").
 const struct table_run_request *table_next_request_of(const struct table *table, const char *job,
+                                                      enum run_request_action action,
                                                       const struct table_run_request *last);
+// Likewise, for the requests whose `not_after_ms` is in (since_ms, until_ms], in that order.
+const struct table_run_request *table_next_expiring(const struct table *table, int64_t since_ms,
+                                                    int64_t until_ms, const struct table_run_request *last);
 const struct table_run_request *table_find_run_request(const struct table *table, const struct record_id *id);
 bool table_run_request_is_denied(const struct table_run_request *request);
 

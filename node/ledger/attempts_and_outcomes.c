@@ -311,10 +311,22 @@ struct attempts_row *attempts_next_task(const struct attempt_table *table, const
     size_t at = last ? (size_t)(last - table->items) + 1 : 0;
     if (!last)
         (void)find(table, parent, &at);
-    for (; at < table->count && table->items[at].key.due_ms == parent->due_ms; at++) {
-        const struct attempts_key *key = &table->items[at].key, its_parent = attempts_parent_of(key);
-        if (!node_id_is_zero(&key->target) && attempts_key_compare(&its_parent, parent) == 0)
+    // Rows are ordered by target before cause, so this is a skip scan over the targets
+    while (at < table->count && node_id_is_zero(&parent->target)) {
+        struct attempts_key key = table->items[at].key;
+        if (key.due_ms != parent->due_ms || key.schedule_version != parent->schedule_version ||
+            key.trigger != parent->trigger)
+            break;
+        const int order =
+            node_id_is_zero(&key.target) ? 1 : memcmp(&key.cause, &parent->cause, sizeof key.cause);
+        if (order == 0)
             return &table->items[at];
+        key.cause = parent->cause;
+        if (order > 0)
+            memset(&key.cause, 0xff, sizeof key.cause);
+        const size_t from = at;
+        (void)find(table, &key, &at);
+        at = MAX_OF(at, from + 1);
     }
     return NULL;
 }

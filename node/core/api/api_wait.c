@@ -36,15 +36,17 @@ static void name_job(const struct api *api, const struct hash *cause, const char
 static const struct run_request *find_uncancelled(const struct api *api, const struct job *job)
 {
     const struct run_request *latest = NULL;
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&api->self->table, job->name, row));) {
-        const struct run_request *request = &row->body;
-        const bool is_partial =
-            request->action == RUN_REQUEST_CANCEL &&
-            (request->target_count || !run_id_equal(&request->run, &(struct run_id){{0}}));
-        if (!is_partial && !table_run_request_is_denied(row) && (!latest || request->stamp > latest->stamp))
-            latest = request;
-    }
+    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
+        for (const struct table_run_request *row = NULL;
+             (row = table_next_request_of(&api->self->table, job->name, action, row));) {
+            const struct run_request *request = &row->body;
+            const bool is_partial =
+                request->action == RUN_REQUEST_CANCEL &&
+                (request->target_count || !run_id_equal(&request->run, &(struct run_id){{0}}));
+            if (!is_partial && !table_run_request_is_denied(row) &&
+                (!latest || request->stamp > latest->stamp))
+                latest = request;
+        }
     return latest && latest->action == RUN_REQUEST_RUN ? latest : NULL;
 }
 

@@ -157,14 +157,11 @@ static void query_breaker(struct takeovers *takeovers, struct takeover_answer *a
 // request. Without them the new owner could execute a request a second time.
 static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
 {
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_run_request(&takeovers->self->table, row));) {
-        char name[NAME_JOB_SIZE];
-        name_join_job(row->body.namespace_name, row->body.name, name);
-        for (size_t i = 0; row->body.action == RUN_REQUEST_RUN && i < answer->item_count; i++)
-            if (strcmp(answer->items[i].request.job, name) == 0)
-                query_cause(takeovers, answer, i, &row->record->id.hash);
-    }
+    for (size_t i = 0; i < answer->item_count; i++)
+        for (const struct table_run_request *row = NULL;
+             (row = table_next_request_of(&takeovers->self->table, answer->items[i].request.job,
+                                          RUN_REQUEST_RUN, row));)
+            query_cause(takeovers, answer, i, &row->record->id.hash);
 }
 
 void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer)

@@ -64,18 +64,17 @@ static bool has_expiries(const struct api *api)
     for (size_t i = 0; i < api->self->events.count; i++)
         if (is_in_pass(api, api->self->events.items[i]->expires_ms))
             return true;
-    for (const struct table_run_request *row = NULL; (row = table_next_run_request(&api->self->table, row));)
-        if (is_in_pass(api, row->body.not_after_ms))
-            return true;
-    return false;
+    return table_next_expiring(&api->self->table, api->survey.since_ms, api->survey.until_ms, NULL) != NULL;
 }
 
 static void collect_requests(const struct api *api, const struct job *job, struct expired_list *list)
 {
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&api->self->table, job->name, row));) {
+         (row = table_next_expiring(&api->self->table, api->survey.since_ms, api->survey.until_ms, row));) {
+        char name[NAME_JOB_SIZE];
         const struct run_request *request = &row->body;
-        if (!is_in_pass(api, request->not_after_ms) || request->action != RUN_REQUEST_RUN ||
+        name_join_job(request->namespace_name, request->name, name);
+        if (strcmp(name, job->name) != 0 || request->action != RUN_REQUEST_RUN ||
             request->incarnation != job->incarnation || table_run_request_is_denied(row))
             continue;
         const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
@@ -127,7 +126,8 @@ static bool collect(const struct api *api, const struct job *job, struct expired
     struct owner_rank rank = {0};
     if (!job || !job->row)
         return false;
-    collect_requests(api, job, list);
+    if (table_next_request_of(&api->self->table, job->name, RUN_REQUEST_RUN, NULL))
+        collect_requests(api, job, list);
     collect_events(api, job, list);
     for (const struct directory_node *node = NULL;
          list->count && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));) {

@@ -52,11 +52,10 @@ static bool has_cancellation(const struct schedule *schedule, const struct job *
                              const struct attempts_row *due, uint64_t since)
 {
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job->name, row));) {
+         (row = table_next_request_of(&schedule->self->table, job->name, RUN_REQUEST_CANCEL, row));) {
         const struct run_request *request = &row->body;
-        if (request->action == RUN_REQUEST_CANCEL && !table_run_request_is_denied(row) &&
-            recovery_targets_self(schedule, request) && request->incarnation == job->incarnation &&
-            targets_due(request, due) && request->stamp >= since)
+        if (!table_run_request_is_denied(row) && recovery_targets_self(schedule, request) &&
+            request->incarnation == job->incarnation && targets_due(request, due) && request->stamp >= since)
             return true;
     }
     return false;

@@ -200,9 +200,10 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
                job->run_count + job->pending.queued_count < local_run_limit(version.definition);
     }
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
-    return count_active(schedule, job, false, limit) < limit &&
-           (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
-           !follows_vote(job, pending) && !follows_cause(jobs_definition(schedule->jobs, job), job, pending);
+    return (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
+           !follows_vote(job, pending) &&
+           !follows_cause(jobs_definition(schedule->jobs, job), job, pending) &&
+           count_active(schedule, job, false, limit) < limit;
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at

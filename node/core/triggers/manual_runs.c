@@ -269,7 +269,6 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
 void manual_runs_resume(struct schedule *schedule, const char *job)
 {
     for (const struct table_run_request *row = NULL;
-         (row = table_next_request_of(&schedule->self->table, job, row));)
-        if (row->body.action == RUN_REQUEST_RUN)
-            manual_runs_execute(schedule, row);
+         (row = table_next_request_of(&schedule->self->table, job, RUN_REQUEST_RUN, row));)
+        manual_runs_execute(schedule, row);
 }
