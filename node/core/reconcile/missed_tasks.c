@@ -115,6 +115,9 @@ static bool examine_page(struct api *api, struct answer *answer, const struct jo
         const struct history_item *row = &history->items[i];
         is_any_over = is_any_over || has_expired(api, job, row);
         has_caused |= !row->key.due_ms;
+        // The pass that wrote such a record may have been cut short
+        was_absent |= node_id_equal(&row->key.target, &api->self->id) &&
+                      reason_code(row->reason) == REASON_EXPIRED_WHILE_OFFLINE;
         was_present |= !row->key.due_ms && node_id_equal(&row->key.target, &api->self->id) &&
                        history_time_ms(row) < returned_ms && history_time_ms(row) >= inquiry->page_ms;
     }

@@ -177,6 +177,30 @@ static void every_task_of_a_long_absence_is_recorded(void **state)
     }
 }
 
+static bool has_most_skip_records(struct sim *sim, void *context)
+{
+    (void)context;
+    return count_skip_records(sim->nodes[2]) > 200;
+}
+
+static void crash_amid_the_recording_of_missed_tasks_loses_none(void **state)
+{
+    (void)state;
+    struct sim_job work = EVERYWHERE;
+    work.rate = LIMIT_RATE_MAX;
+    struct sim *sim = begin_without_n3(3, &work);
+    for (size_t i = 0; i < 300; i++)
+        emit(sim, "go", SECONDS(20));
+    sim_run(sim, MINUTES(5));
+    sim_node_start(sim->nodes[2]);
+    scenario_wait(sim, has_most_skip_records, NULL, MINUTES(2));
+    sim_node_kill(sim->nodes[2]);
+    assert_in_range(count_skip_records(sim->nodes[2]), 1, 299);
+    bring_back_after(sim, MINUTES(1));
+    assert_int_equal(count_skip_records(sim->nodes[2]), 300);
+    scenario_end(sim);
+}
+
 // The node returns before or after the event is dropped. Of six nodes, most are no replicas.
 static void task_is_missed_if_its_event_expires(void **state)
 {
@@ -486,6 +510,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(task_is_missed_if_its_event_expires),
         cmocka_unit_test(every_task_of_a_long_absence_is_recorded),
+        cmocka_unit_test(crash_amid_the_recording_of_missed_tasks_loses_none),
         cmocka_unit_test(task_is_missed_if_its_event_expires_in_a_partition),
         cmocka_unit_test(task_is_missed_if_its_request_expires),
         cmocka_unit_test(request_for_one_node_misses_no_other),
